@@ -2,6 +2,7 @@ package actors
 
 import (
 	"io"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -36,8 +37,11 @@ type Data struct {
 	GaveUp *recovery.GivenUp
 
 	random io.Reader
-	steps  vfs.Sequences[string] // by the path of an actor
-	wal    *wal.Log              // opened by the latest start of the log actor
+	steps  vfs.Sequences[string]   // by the path of an actor
+	wal    atomic.Pointer[wal.Log] // opened by the latest start of the log actor
+	// markAtStart is the index of the highest commit mark on the disks that could be read at the start.
+	markAtStart uint64
+	termStarts  atomic.Pointer[[]*messages.TermStart] // nil until the catalog has had a master
 }
 
 // firstTerm is the term of a new cluster's first snapshot, at snapshot.FirstIndex.
@@ -69,6 +73,7 @@ func OpenDataWithDisks(
 		// The log mark is an index that the log is known to have reached. The other disks keep copies of it, so a data
 		// directory that was rolled back is noticed as a log that has lost its end.
 		err = recovery.RaiseLogMark(dir, open)
+		d.markAtStart = dir.CommitMark().Index
 	}
 	if err == nil {
 		err = d.prepare()
@@ -141,10 +146,7 @@ func (d *Data) holdsLog() (bool, error) {
 // openWAL opens the write-ahead log. After a restart of the log actor it first closes the previous instance, whose last
 // append may still be running.
 func (d *Data) openWAL() (*wal.Log, *wal.Recovery, error) {
-	if d.wal != nil {
-		_ = d.wal.Close() // only unacknowledged appends can be affected
-		d.wal = nil
-	}
+	d.closeWAL()
 	// Check again, because the log actor may have restarted. Check before wal.Open, which would create a new log and
 	// hide the loss from the next start.
 	if err := datadir.RefuseLostLog(d.Dir.FS, d.Dir.Identity()); err != nil {
@@ -154,7 +156,7 @@ func (d *Data) openWAL() (*wal.Log, *wal.Recovery, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	d.wal = w
+	d.wal.Store(w)
 	if rec.Last != 0 || d.Dir.Identity().Joined {
 		// A node that joined and has no snapshot has never held the log. If it has a snapshot, it stopped while
 		// installing it. The log actor handles both cases.
@@ -170,13 +172,16 @@ func (d *Data) openWAL() (*wal.Log, *wal.Recovery, error) {
 	return w, rec, nil
 }
 
+func (d *Data) closeWAL() {
+	if w := d.wal.Swap(nil); w != nil {
+		_ = w.Close() // only unacknowledged appends can be affected
+	}
+}
+
 // leaveLog gives up the log of a running node, whose log and catalog actors are stopped. If it fails after its first
 // step, the next start completes it.
 func (d *Data) leaveLog() error {
-	if d.wal != nil {
-		_ = d.wal.Close() // nothing in it is needed
-		d.wal = nil
-	}
+	d.closeWAL()
 	if err := d.Dir.UpdateNode(func(n *datadir.NodeFile) { n.GaveUpLog = datadir.RemovedFromLog }); err != nil {
 		return err
 	}
@@ -189,9 +194,7 @@ func (d *Data) leaveLog() error {
 
 // Close releases files and the lock.
 func (d *Data) Close() error {
-	if d.wal != nil {
-		_ = d.wal.Close()
-	}
+	d.closeWAL()
 	d.Volumes.Close()
 	return d.Dir.Close()
 }

@@ -78,6 +78,8 @@ type Options struct {
 	DiskBusy func() (time.Duration, bool)
 	// HeldKeys, if not nil, returns the fingerprints in the node's keyring.
 	HeldKeys func() []uint64
+	// Left, if not nil, reports whether the sender of a request to the gateway no longer waits for the reply.
+	Left func(sender *actor.PID, request uint64) bool
 	// TokenFile, if not nil, returns the digest of the node's token file.
 	TokenFile func() uint64
 	// Notices, if not nil, returns messages about this node for operators, in addition to those from startup.
@@ -218,7 +220,7 @@ func (t *tree) logUsers() []node.Child {
 				SnapshotEveryBytes: opt.SnapshotEveryBytes, OpenWAL: data.openWAL, ReadIndex: data.Lookups.SetReadIndex,
 				Published: data.Lookups.Published, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
 				MarkLog: data.Dir.MarkLog, MemoryBytes: opt.LogMemoryBytes, Steps: &data.steps,
-				CommitMarks: data.Dir,
+				CommitMarks: data.Dir, TermStarts: &data.termStarts,
 			})
 		}},
 	}
@@ -234,6 +236,7 @@ func (t *tree) children() []node.Child {
 			t.gatewayStarts++
 			return gateway.New(gateway.Config{
 				ShownDirectly: data.Lookups.Shown, Pins: &t.pins, HeldKeys: opt.HeldKeys, Added: opt.Added,
+				Left: opt.Left,
 				// The number must grow with each start of the process (high bits) and of the actor (low bits).
 				Incarnation: id.Incarnation<<20 + t.gatewayStarts, Announced: opt.Announced,
 				DefaultBudget: opt.DefaultBudget, QueueBytes: opt.QueueBytes, UploadIdle: opt.UploadIdle,

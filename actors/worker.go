@@ -5,11 +5,13 @@ import (
 	"slices"
 
 	"tiercel/actors/disk"
+	"tiercel/actors/raftlog"
 	"tiercel/actors/runtime"
 	"tiercel/actors/worker"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/datadir"
+	"tiercel/store/vfs"
 )
 
 // contentReserveBytes is the most that a disk without metadata keeps free, for seals, deletions and compaction.
@@ -27,6 +29,7 @@ func (t *tree) worker() runtime.Actor {
 	cfg := worker.Config{
 		State: &t.data.Worker, Dir: t.data.Dir, DirPath: t.opt.DataDir, Mounts: t.opt.Disks, Readers: &t.data.Disks,
 		DataDir: t.dataDir, Disk: t.contentDisk, Inspect: t.opt.InspectDisk, MountID: t.opt.MountID,
+		CheckDisk: t.data.checkCommitMark,
 	}
 	// The worker warns if a disk shares DirDevice. That matters only if the data directory holds volumes, too.
 	if !t.metadataOnly {
@@ -81,7 +84,7 @@ func (t *tree) contentDisk(o worker.Opened) runtime.Actor {
 	c.Attachment = o.Attachment
 	c.Inherited = file.AdoptedFrom != ""
 	dir := t.data.Dir
-	c.Marks = func() (log, commit datadir.LogMark) { return dir.LogMark(), dir.CommitMark() }
+	c.Marks = func() (datadir.LogMark, datadir.CommitMark) { return dir.LogMark(), dir.CommitMark() }
 	c.Device = o.Device
 	c.FS = o.Disk.FS
 	c.Volumes = o.Volumes
@@ -102,4 +105,22 @@ func (t *tree) contentDisk(o worker.Opened) runtime.Actor {
 		c.Epoch = file.HighestEpoch
 	}
 	return disk.New(c)
+}
+
+// checkCommitMark rejects a disk that has appeared after the start, and whose commit mark the log lacks. The voters may
+// have elected a master with a catalog that was rolled back. It would quarantine the disk's newer volumes, to which
+// compaction may have moved older files. If the log is merely behind, a later attempt succeeds. It blocks.
+func (d *Data) checkCommitMark(fs vfs.FS) error {
+	mark := datadir.ReadCommitMark(fs, d.Dir.Identity())
+	if mark.Index <= d.markAtStart { // no election has ignored it
+		return nil
+	}
+	log := d.wal.Load()
+	if starts := d.termStarts.Load(); log != nil && starts != nil && raftlog.HasMark(log, *starts, mark) {
+		return nil
+	}
+	return model.Errorf(model.CodeConflict, "open disk", "the disk is newer than this node's log, which lacks entry "+
+		"%d. If that lasts, the data directory was rolled back: stop all nodes, and run 'tiercel recover "+
+		"--discard-log' with all disks mounted. To give up the newer changes instead, delete volumes/commit-mark on "+
+		"the disk", mark.Index)
 }

@@ -2731,6 +2731,7 @@ func (x *LogEntry) GetDecoded() *Command {
 type EntriesApplied struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Applied       uint64                 `protobuf:"varint,1,opt,name=applied,proto3" json:"applied,omitempty"`
+	TermStarts    []*TermStart           `protobuf:"bytes,2,rep,name=term_starts,json=termStarts,proto3" json:"term_starts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2770,6 +2771,13 @@ func (x *EntriesApplied) GetApplied() uint64 {
 		return x.Applied
 	}
 	return 0
+}
+
+func (x *EntriesApplied) GetTermStarts() []*TermStart {
+	if x != nil {
+		return x.TermStarts
+	}
+	return nil
 }
 
 type CommandsApplied struct {
@@ -2843,6 +2851,7 @@ type CatalogLoaded struct {
 	AppliedTerm      uint64                 `protobuf:"varint,5,opt,name=applied_term,json=appliedTerm,proto3" json:"applied_term,omitempty"`
 	AppliedConfState []byte                 `protobuf:"bytes,6,opt,name=applied_conf_state,json=appliedConfState,proto3" json:"applied_conf_state,omitempty"` // of the entry at applied
 	Rows             uint64                 `protobuf:"varint,7,opt,name=rows,proto3" json:"rows,omitempty"`                                                  // of the index
+	TermStarts       []*TermStart           `protobuf:"bytes,8,rep,name=term_starts,json=termStarts,proto3" json:"term_starts,omitempty"`                     // as in the cluster row
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2924,6 +2933,13 @@ func (x *CatalogLoaded) GetRows() uint64 {
 		return x.Rows
 	}
 	return 0
+}
+
+func (x *CatalogLoaded) GetTermStarts() []*TermStart {
+	if x != nil {
+		return x.TermStarts
+	}
+	return nil
 }
 
 // Log -> catalog: the log does not have the entry at CatalogLoaded.applied, nor can it continue from there. The catalog
@@ -3500,6 +3516,7 @@ type SnapshotInstalled struct {
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	ReplacedFrom  uint64                 `protobuf:"varint,20,opt,name=replaced_from,json=replacedFrom,proto3" json:"replaced_from,omitempty"` // index from which the master's log contradicts entries committed here; 0: none
+	TermStarts    []*TermStart           `protobuf:"bytes,9,rep,name=term_starts,json=termStarts,proto3" json:"term_starts,omitempty"`         // as in the cluster row
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3553,6 +3570,13 @@ func (x *SnapshotInstalled) GetReplacedFrom() uint64 {
 		return x.ReplacedFrom
 	}
 	return 0
+}
+
+func (x *SnapshotInstalled) GetTermStarts() []*TermStart {
+	if x != nil {
+		return x.TermStarts
+	}
+	return nil
 }
 
 // Follower's log -> leader's log: the snapshot could not be installed; send it again.
@@ -5215,13 +5239,15 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x12\n" +
 	"\x04kind\x18\x04 \x01(\rR\x04kind\x12-\n" +
-	"\adecoded\x18\x05 \x01(\v2\x13.tiercel.v1.CommandR\adecoded\"*\n" +
+	"\adecoded\x18\x05 \x01(\v2\x13.tiercel.v1.CommandR\adecoded\"b\n" +
 	"\x0eEntriesApplied\x12\x18\n" +
-	"\aapplied\x18\x01 \x01(\x04R\aapplied\"\x93\x01\n" +
+	"\aapplied\x18\x01 \x01(\x04R\aapplied\x126\n" +
+	"\vterm_starts\x18\x02 \x03(\v2\x15.tiercel.v1.TermStartR\n" +
+	"termStarts\"\x93\x01\n" +
 	"\x0fCommandsApplied\x125\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x19.tiercel.v1.CommitOutcomeR\boutcomes\x12/\n" +
 	"\bcommands\x18\x02 \x03(\v2\x13.tiercel.v1.CommandR\bcommands\x12\x18\n" +
-	"\aapplied\x18\x03 \x01(\x04R\aapplied\"\xdd\x01\n" +
+	"\aapplied\x18\x03 \x01(\x04R\aapplied\"\x95\x02\n" +
 	"\rCatalogLoaded\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x04R\aapplied\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1d\n" +
@@ -5230,7 +5256,9 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\bsnapshot\x18\x04 \x01(\x04R\bsnapshot\x12!\n" +
 	"\fapplied_term\x18\x05 \x01(\x04R\vappliedTerm\x12,\n" +
 	"\x12applied_conf_state\x18\x06 \x01(\fR\x10appliedConfState\x12\x12\n" +
-	"\x04rows\x18\a \x01(\x04R\x04rows\"$\n" +
+	"\x04rows\x18\a \x01(\x04R\x04rows\x126\n" +
+	"\vterm_starts\x18\b \x03(\v2\x15.tiercel.v1.TermStartR\n" +
+	"termStarts\"$\n" +
 	"\fRebuildIndex\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\"r\n" +
 	"\n" +
@@ -5270,11 +5298,13 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x1d\n" +
 	"\n" +
-	"conf_state\x18\x04 \x01(\fR\tconfState\"w\n" +
+	"conf_state\x18\x04 \x01(\fR\tconfState\"\xaf\x01\n" +
 	"\x11SnapshotInstalled\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12#\n" +
-	"\rreplaced_from\x18\x14 \x01(\x04R\freplacedFrom\"d\n" +
+	"\rreplaced_from\x18\x14 \x01(\x04R\freplacedFrom\x126\n" +
+	"\vterm_starts\x18\t \x03(\v2\x15.tiercel.v1.TermStartR\n" +
+	"termStarts\"d\n" +
 	"\x0fSnapshotRefused\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12'\n" +
@@ -5484,10 +5514,11 @@ var file_messages_catalog_proto_goTypes = []any{
 	(*SpaceReport)(nil),          // 84: tiercel.v1.SpaceReport
 	(*NetworkStatus)(nil),        // 85: tiercel.v1.NetworkStatus
 	(*Command)(nil),              // 86: tiercel.v1.Command
-	(*CommitOutcome)(nil),        // 87: tiercel.v1.CommitOutcome
-	(*Query)(nil),                // 88: tiercel.v1.Query
-	(*QueryReply)(nil),           // 89: tiercel.v1.QueryReply
-	(*ReaderPin)(nil),            // 90: tiercel.v1.ReaderPin
+	(*TermStart)(nil),            // 87: tiercel.v1.TermStart
+	(*CommitOutcome)(nil),        // 88: tiercel.v1.CommitOutcome
+	(*Query)(nil),                // 89: tiercel.v1.Query
+	(*QueryReply)(nil),           // 90: tiercel.v1.QueryReply
+	(*ReaderPin)(nil),            // 91: tiercel.v1.ReaderPin
 }
 var file_messages_catalog_proto_depIdxs = []int32{
 	60,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
@@ -5564,65 +5595,68 @@ var file_messages_catalog_proto_depIdxs = []int32{
 	18,  // 71: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
 	30,  // 72: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
 	86,  // 73: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	87,  // 74: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	86,  // 75: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	61,  // 76: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	60,  // 77: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	60,  // 78: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	61,  // 79: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	61,  // 80: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	61,  // 81: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	60,  // 82: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	47,  // 83: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	75,  // 84: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	2,   // 85: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	5,   // 86: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	7,   // 87: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	11,  // 88: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	50,  // 89: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	53,  // 90: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	19,  // 91: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	24,  // 92: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	27,  // 93: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	55,  // 94: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	9,   // 95: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	88,  // 96: tiercel.v1.LookupItem.query:type_name -> tiercel.v1.Query
-	60,  // 97: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	49,  // 98: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	3,   // 99: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	6,   // 100: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	8,   // 101: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	16,  // 102: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	51,  // 103: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	54,  // 104: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	21,  // 105: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	25,  // 106: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	28,  // 107: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	56,  // 108: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	10,  // 109: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	89,  // 110: tiercel.v1.LookupAnswer.query:type_name -> tiercel.v1.QueryReply
-	60,  // 111: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	60,  // 112: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	61,  // 113: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	52,  // 114: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	66,  // 115: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	60,  // 116: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	90,  // 117: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	60,  // 118: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	61,  // 119: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	63,  // 120: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 121: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 122: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	60,  // 123: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	61,  // 124: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	57,  // 125: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 126: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	0,   // 127: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
-	128, // [128:128] is the sub-list for method output_type
-	128, // [128:128] is the sub-list for method input_type
-	128, // [128:128] is the sub-list for extension type_name
-	128, // [128:128] is the sub-list for extension extendee
-	0,   // [0:128] is the sub-list for field type_name
+	87,  // 74: tiercel.v1.EntriesApplied.term_starts:type_name -> tiercel.v1.TermStart
+	88,  // 75: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	86,  // 76: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	87,  // 77: tiercel.v1.CatalogLoaded.term_starts:type_name -> tiercel.v1.TermStart
+	61,  // 78: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	60,  // 79: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	60,  // 80: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	61,  // 81: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	61,  // 82: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	87,  // 83: tiercel.v1.SnapshotInstalled.term_starts:type_name -> tiercel.v1.TermStart
+	61,  // 84: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	60,  // 85: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	47,  // 86: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	75,  // 87: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	2,   // 88: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	5,   // 89: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	7,   // 90: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	11,  // 91: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	50,  // 92: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	53,  // 93: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	19,  // 94: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	24,  // 95: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	27,  // 96: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	55,  // 97: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	9,   // 98: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	89,  // 99: tiercel.v1.LookupItem.query:type_name -> tiercel.v1.Query
+	60,  // 100: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	49,  // 101: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	3,   // 102: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	6,   // 103: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	8,   // 104: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	16,  // 105: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	51,  // 106: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	54,  // 107: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	21,  // 108: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	25,  // 109: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	28,  // 110: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	56,  // 111: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	10,  // 112: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	90,  // 113: tiercel.v1.LookupAnswer.query:type_name -> tiercel.v1.QueryReply
+	60,  // 114: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	60,  // 115: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	61,  // 116: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	52,  // 117: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	66,  // 118: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	60,  // 119: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	91,  // 120: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	60,  // 121: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	61,  // 122: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	63,  // 123: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 124: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 125: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	60,  // 126: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	61,  // 127: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	57,  // 128: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 129: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	0,   // 130: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	131, // [131:131] is the sub-list for method output_type
+	131, // [131:131] is the sub-list for method input_type
+	131, // [131:131] is the sub-list for extension type_name
+	131, // [131:131] is the sub-list for extension extendee
+	0,   // [0:131] is the sub-list for field type_name
 }
 
 func init() { file_messages_catalog_proto_init() }

@@ -558,6 +558,7 @@ type Commit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Commands      []*Command             `protobuf:"bytes,2,rep,name=commands,proto3" json:"commands,omitempty"`
+	HeardMs       int64                  `protobuf:"varint,3,opt,name=heard_ms,json=heardMs,proto3" json:"heard_ms,omitempty"` // the last master_ms that the sender has received; 0: it does not say
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -606,10 +607,18 @@ func (x *Commit) GetCommands() []*Command {
 	return nil
 }
 
+func (x *Commit) GetHeardMs() int64 {
+	if x != nil {
+		return x.HeardMs
+	}
+	return 0
+}
+
 type CommitReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Outcomes      []*CommitOutcome       `protobuf:"bytes,2,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	MasterMs      int64                  `protobuf:"varint,3,opt,name=master_ms,json=masterMs,proto3" json:"master_ms,omitempty"` // as in MasterReady; set if all commands were dropped
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -656,6 +665,13 @@ func (x *CommitReply) GetOutcomes() []*CommitOutcome {
 		return x.Outcomes
 	}
 	return nil
+}
+
+func (x *CommitReply) GetMasterMs() int64 {
+	if x != nil {
+		return x.MasterMs
+	}
+	return 0
 }
 
 type CommitOutcome struct {
@@ -1261,13 +1277,15 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x06writes\x18\x01 \x03(\v2$.tiercel.v1.VolumesInUse.WritesEntryR\x06writes\x1a9\n" +
 	"\vWritesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"e\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\x80\x01\n" +
 	"\x06Commit\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12/\n" +
-	"\bcommands\x18\x02 \x03(\v2\x13.tiercel.v1.CommandR\bcommands\"p\n" +
+	"\bcommands\x18\x02 \x03(\v2\x13.tiercel.v1.CommandR\bcommands\x12\x19\n" +
+	"\bheard_ms\x18\x03 \x01(\x03R\aheardMs\"\x8d\x01\n" +
 	"\vCommitReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x125\n" +
-	"\boutcomes\x18\x02 \x03(\v2\x19.tiercel.v1.CommitOutcomeR\boutcomes\"\xc6\x01\n" +
+	"\boutcomes\x18\x02 \x03(\v2\x19.tiercel.v1.CommitOutcomeR\boutcomes\x12\x1b\n" +
+	"\tmaster_ms\x18\x03 \x01(\x03R\bmasterMs\"\xc6\x01\n" +
 	"\rCommitOutcome\x12\x1a\n" +
 	"\bproposal\x18\x01 \x01(\x04R\bproposal\x121\n" +
 	"\x06result\x18\x02 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\x12\x14\n" +

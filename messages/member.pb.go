@@ -44,6 +44,7 @@ type MasterReady struct {
 	Space           *SpaceReport           `protobuf:"bytes,15,opt,name=space,proto3" json:"space,omitempty"`
 	Network         *NetworkStatus         `protobuf:"bytes,20,opt,name=network,proto3" json:"network,omitempty"` // absent: no problem
 	Faults          *Faults                `protobuf:"bytes,21,opt,name=faults,proto3" json:"faults,omitempty"`
+	MasterMs        int64                  `protobuf:"varint,22,opt,name=master_ms,json=masterMs,proto3" json:"master_ms,omitempty"` // how long the coordinator has run, from 1; see Commit.heard_ms
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -195,6 +196,13 @@ func (x *MasterReady) GetFaults() *Faults {
 		return x.Faults
 	}
 	return nil
+}
+
+func (x *MasterReady) GetMasterMs() int64 {
+	if x != nil {
+		return x.MasterMs
+	}
+	return 0
 }
 
 type Peer struct {
@@ -891,7 +899,7 @@ var File_messages_member_proto protoreflect.FileDescriptor
 const file_messages_member_proto_rawDesc = "" +
 	"\n" +
 	"\x15messages/member.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x16messages/network.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x15messages/worker.proto\"\xf1\x04\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x16messages/network.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x15messages/worker.proto\"\x8e\x05\n" +
 	"\vMasterReady\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12)\n" +
 	"\x10epoch_generation\x18\x02 \x01(\x04R\x0fepochGeneration\x12\x1d\n" +
@@ -911,7 +919,8 @@ const file_messages_member_proto_rawDesc = "" +
 	"\vincarnation\x18\x0e \x01(\x04R\vincarnation\x12-\n" +
 	"\x05space\x18\x0f \x01(\v2\x17.tiercel.v1.SpaceReportR\x05space\x123\n" +
 	"\anetwork\x18\x14 \x01(\v2\x19.tiercel.v1.NetworkStatusR\anetwork\x12*\n" +
-	"\x06faults\x18\x15 \x01(\v2\x12.tiercel.v1.FaultsR\x06faults\"\x8e\x01\n" +
+	"\x06faults\x18\x15 \x01(\v2\x12.tiercel.v1.FaultsR\x06faults\x12\x1b\n" +
+	"\tmaster_ms\x18\x16 \x01(\x03R\bmasterMs\"\x8e\x01\n" +
 	"\x04Peer\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12 \n" +

@@ -94,7 +94,8 @@ func (c *Catalog) applyBatch(ctx *runtime.Context, entries []*messages.LogEntry)
 		// The log needs the Raft ids and addresses of new workers to reach them.
 		c.registered(ctx)
 	}
-	ctx.Send(ctx.Runtime().Local(messages.LogPath), &messages.EntriesApplied{Applied: c.cat.Applied()})
+	ctx.Send(ctx.Runtime().Local(messages.LogPath),
+		&messages.EntriesApplied{Applied: c.cat.Applied(), TermStarts: c.cat.Cluster().GetTermStarts()})
 	if len(done.Outcomes) > 0 {
 		done.Applied = c.cat.Applied()
 		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), done)

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -203,7 +204,8 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 		c.takeOver(ctx, m.state)
 		ctx.Log().Info("the state of the master was installed", "index", m.state.meta.Index, "from", f.req.Node)
 	}
-	ctx.Send(ctx.Runtime().Local(messages.LogPath), &messages.SnapshotInstalled{Index: f.req.Index})
+	ctx.Send(ctx.Runtime().Local(messages.LogPath),
+		&messages.SnapshotInstalled{Index: f.req.Index, TermStarts: c.cat.Cluster().GetTermStarts()})
 	c.answerWaiting(ctx)
 }
 
@@ -213,7 +215,11 @@ func (c *Catalog) replacedFrom(l *loaded) uint64 {
 	if c.cat == nil || c.cat.Cluster().GetGeneration() != l.cat.Cluster().GetGeneration() {
 		return 0
 	}
-	return rules.ReplacedFrom(l.cat.Cluster(), c.term, c.cat.Applied())
+	leader := l.cat.Cluster().GetTermStarts()
+	own := c.cat.Cluster().GetTermStarts()
+	// Only the side whose voters were restored has a new master at the point where the logs part. That can be either.
+	return cmp.Or(rules.ReplacedFrom(leader, own, c.term, c.cat.Applied()),
+		rules.ReplacedFrom(own, leader, l.meta.Term, l.meta.Index))
 }
 
 func (c *Catalog) installFailed(ctx *runtime.Context, err error) {

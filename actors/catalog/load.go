@@ -280,5 +280,6 @@ func (c *Catalog) reportLoaded(ctx *runtime.Context) {
 	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.CatalogLoaded{
 		Applied: c.cat.Applied(), Term: c.meta.Term, ConfState: c.meta.Conf, Snapshot: c.meta.Index,
 		AppliedTerm: c.term, AppliedConfState: c.encodedConf, Rows: uint64(c.ix.Len()),
+		TermStarts: c.cat.Cluster().GetTermStarts(),
 	})
 }

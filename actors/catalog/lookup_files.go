@@ -185,14 +185,16 @@ func (c files) loggedFaults(rows []*messages.VolumeRow) *messages.Faults {
 	return &messages.Faults{Disks: slices.Compact(disks)}
 }
 
-// onFailedDisks reports whether all copies of a volume are on unreadable disks. A node that is down does not count.
+// onFailedDisks reports whether all copies of a volume are on unreadable disks. A node that is down counts only
+// once it is decommissioned.
 func (c files) onFailedDisks(row *messages.VolumeRow) bool {
 	return !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
 		w, _ := c.cat.Worker(messages.NodeOf(m.Disk))
 		d := w.Disk(m.Disk)
 		// A copy that a job is still filling does not count. The states below MISSING are HEALTHY and FAILED, and a
 		// failed disk may still be readable.
-		return replication.Filled(m) && d.GetState() < messages.DiskState_DISK_MISSING && !d.GetUnreadable()
+		return replication.Filled(m) && d.GetState() < messages.DiskState_DISK_MISSING && !d.GetUnreadable() &&
+			w.GetState() < messages.WorkerState_DECOMMISSIONED
 	})
 }
 

@@ -63,7 +63,7 @@ type Config struct {
 	NodeEpoch func() model.Epoch
 	// Marks, if not nil, returns the log mark and the commit mark of the node, of which the disk keeps copies. It must
 	// not block.
-	Marks func() (log, commit datadir.LogMark)
+	Marks func() (datadir.LogMark, datadir.CommitMark)
 }
 
 // Disk is the actor.

@@ -19,8 +19,8 @@ func TestDisk_CopiesEachNewLogMark(t *testing.T) {
 	require.NoError(t, datadir.LogMark{RaftID: node.RaftID, Index: 5}.CopyTo(fs))
 	world := sim.NewWorld(1, sim.Options{})
 	host := world.Client("w").Runtime().(runtime.Host)
-	marks := func() (log, commit datadir.LogMark) {
-		return mark, datadir.LogMark{RaftID: mark.RaftID, Index: mark.Index / 2}
+	marks := func() (datadir.LogMark, datadir.CommitMark) {
+		return mark, datadir.CommitMark{RaftID: mark.RaftID, Index: mark.Index / 2}
 	}
 	d := New(Config{FS: fs, Device: runtime.DataDevice(host), Marks: marks})
 	pid, err := host.SpawnRoot("disk", func() runtime.Actor {
@@ -40,6 +40,6 @@ func TestDisk_CopiesEachNewLogMark(t *testing.T) {
 		host.System().Root.Send(pid, "a round")
 		world.Run(time.Second)
 		assert.Equal(t, index, datadir.ReadLogMark(fs, node))
-		assert.Equal(t, index/2, datadir.ReadCommitMark(fs, node))
+		assert.Equal(t, index/2, datadir.ReadCommitMark(fs, node).Index)
 	}
 }

@@ -143,7 +143,10 @@ type logMarkCopy struct {
 	writing bool
 }
 
-type logMarkCopied struct{ log, commit datadir.LogMark }
+type logMarkCopied struct {
+	log    datadir.LogMark
+	commit datadir.CommitMark
+}
 
 // copyLogMark is called in each round. A failure is ignored, because an older mark is safe and probes find bad disks.
 func (d *Disk) copyLogMark(ctx *runtime.Context) {
@@ -164,7 +167,7 @@ func (d *Disk) copyLogMark(ctx *runtime.Context) {
 			_ = next.log.CopyTo(fsys)
 		}
 		if newCommit {
-			_ = next.commit.CopyCommitTo(fsys)
+			_ = next.commit.CopyTo(fsys)
 		}
 		return &next
 	})

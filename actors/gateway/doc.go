@@ -46,6 +46,7 @@
 //
 //   - Writes to one path take effect in the order in which they arrived (invariant 9 in docs/design.md).
 //   - A command is repeated only under the sequence with which it was first sent.
+//   - A change is neither sent nor repeated once its client has left (decision 134).
 //   - Every request gets exactly one answer within its deadline, which progress extends (invariant 12).
 //   - A read is answered from an index that was confirmed after the read arrived, or is marked as unchecked. A read
 //     that follows a confirmed one of the same request may instead reuse the gateway's newest index (reuse.go).
@@ -56,6 +57,6 @@
 // callers time out, and a write that was already proposed may still take effect. The new actor asks the member actor
 // for the master, and opens a new session. The pins are kept outside the actor, and last as long as the process.
 //
-// Start reading at gateway.go (messages and session), then op.go and content.go (the steps of a write), uploads.go,
-// staging.go, abort.go and reads.go.
+// Start reading at gateway.go (messages and session), then op.go, content.go and commit.go (the steps of a write),
+// uploads.go, staging.go, abort.go and reads.go.
 package gateway

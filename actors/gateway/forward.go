@@ -78,6 +78,9 @@ func (g *Gateway) sendForward(ctx *runtime.Context, id uint64, f *forward) {
 	// A request that needs a newer cluster version is rejected here, because an older master would ignore the fields
 	// that it does not know.
 	request, err := upgrade.Fit(g.cfg.Added, f.msg, g.clusterVersion())
+	if err == nil && g.senderLeft(f.from, f.request) {
+		err = clientLeft(true)
+	}
 	if err != nil {
 		delete(g.forwards, id)
 		g.refuseForward(ctx, f, err)

@@ -23,6 +23,8 @@ type Config struct {
 	Pins          *Pins // nil: the pins end with this actor
 	// HeldKeys, if not nil, returns the fingerprints in the node's keyring.
 	HeldKeys func() []uint64
+	// Left, if not nil, reports whether the sender of a request no longer waits for the reply. It must not block.
+	Left func(sender *actor.PID, request uint64) bool
 	// Added is what the master must not be sent before its cluster version: an older master would ignore it.
 	Added upgrade.Additions
 
@@ -49,6 +51,7 @@ type Gateway struct {
 	metered model.Epoch // of the newest master that the metrics have counted
 
 	master        *messages.MasterReady // latest announcement; nil before the first
+	masterMs      int64                 // the master's time as last heard, which dates each Commit
 	reason        string                // why this node cannot serve; empty: it can
 	session       uint64                // the id of the gateway session; 0: none is open
 	opening       time.Time             // when the pending OpenSession was sent
@@ -228,6 +231,7 @@ func (g *Gateway) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 		return
 	}
 	g.master = m
+	g.masterMs = m.MasterMs
 	if m.Cluster != nil && len(m.Cluster.Tiers) > 0 {
 		g.tiers = tier.NewTable(m.Cluster.Tiers)
 	}

@@ -210,3 +210,25 @@ func TestPut_ItsReceiptCallsOnlyThoseCopiesDurableThatAre(t *testing.T) {
 	}
 	assert.Equal(t, map[string]bool{"there": true, "behind": false}, durable)
 }
+
+func TestDelete_IsNeitherSentNorRepeatedOnceItsClientHasLeft(t *testing.T) {
+	for sent, want := range []string{"unavailable", "outcome_unknown"} {
+		r := newWriteRig(t)
+		if sent == 0 {
+			r.inject(nobody(1))
+			r.world.Run(100 * time.Millisecond)
+		}
+		r.send(&messages.Delete{Header: &messages.Header{Request: 7}, Tenant: "t", Path: "/a"})
+		r.send(&messages.Delete{Header: &messages.Header{Request: 8}, Tenant: "t", Path: "/a"})
+		r.world.Run(100 * time.Millisecond)
+		require.Len(t, r.commits, sent)
+
+		r.left = 7
+		r.inject(masterOf(2))
+		r.world.Run(100 * time.Millisecond)
+		require.Len(t, r.received, 1)
+		assert.Equal(t, want, r.received[0].(*messages.MutationReply).Error.GetCode())
+		require.Len(t, r.commits, sent+1, "only the next one in the queue")
+		assert.EqualValues(t, sent, r.commits[sent].LowWater, "which fences a first attempt that is still on its way")
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
@@ -36,6 +37,7 @@ type writeRig struct {
 	received []proto.Message     // by the client
 	send     func(proto.Message) // from the client to the gateway
 	inject   func(proto.Message) // from the master to the gateway
+	left     uint64              // the request whose client has left
 }
 
 func newWriteRig(t *testing.T, added ...upgrade.Addition) *writeRig {
@@ -45,6 +47,7 @@ func newWriteRig(t *testing.T, added ...upgrade.Addition) *writeRig {
 	r.spawn("here", messages.GatewayPath, func() runtime.Actor {
 		return New(Config{
 			DefaultBudget: 4 * time.Second, QueueBytes: 64 << 20, UploadIdle: time.Minute, Added: added,
+			Left: func(_ *actor.PID, request uint64) bool { return request != 0 && request == r.left },
 		})
 	})
 	r.spawn("there", messages.CoordinatorPath, func() runtime.Actor { return actorFunc(r.coordinate) })

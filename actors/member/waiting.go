@@ -95,7 +95,7 @@ func (m *Member) waitsFor(own string) string {
 	// A node that finds itself in --join may be one of a new cluster. Any other was started to join an existing one,
 	// and the advice could make its operator create a second cluster.
 	if slices.Contains(m.cfg.Join, own) {
-		reason += "; " + runInit
+		reason += "; " + runInit + ". If the cluster exists and its CA was replaced, this node needs a join token"
 	}
 	return reason
 }

@@ -37,7 +37,13 @@ func (l *Log) interceptOverlap(ctx *runtime.Context, frame *messages.RaftMessage
 	case restored.Reply:
 		l.answerLeader(ctx, m, v.Reply)
 	case restored.GiveUp:
-		l.giveUp(ctx, frame.Node, v.Reason, v.ReplacedFrom)
+		if own.TermAt(v.ReplacedFrom-1) != 0 {
+			l.giveUp(ctx, frame.Node, v.Reason, v.ReplacedFrom)
+			break
+		}
+		// The earlier entries are truncated here, so the logs may part before this one.
+		l.history.ReplacedBy(m.GetFrom(), frame.Node)
+		l.askWhereLogsPart(ctx, frame.Node, v.ReplacedFrom)
 	}
 	return v.Action != restored.Accept
 }
@@ -70,8 +76,7 @@ func (l *Log) compareSnapshot(ctx *runtime.Context, frame *messages.RaftMessages
 	index := m.GetSnapshot().GetMetadata().GetIndex()
 	// Spare means that the leader has a quorum without this node, which may therefore give up its log.
 	if frame.Spare {
-		ctx.Request(ctx.Runtime().Peer(leader, messages.CatalogPath),
-			messages.StatusLookup(index, &messages.ClusterStatus{}))
+		l.askWhereLogsPart(ctx, frame.Node, index)
 	} else { // the leader sends it again, and says then whether this node may give up its log
 		ctx.Send(ctx.Runtime().Peer(leader, messages.LogPath),
 			&messages.SnapshotRefused{From: l.cfg.RaftID, Index: index})
@@ -79,19 +84,26 @@ func (l *Log) compareSnapshot(ctx *runtime.Context, frame *messages.RaftMessages
 	return true
 }
 
-// onLeaderStatus gives up the log with the answer to compareSnapshot. The request number is the snapshot's index.
+// askWhereLogsPart asks a leader's catalog for its masters. The logs are known to differ at index.
+func (l *Log) askWhereLogsPart(ctx *runtime.Context, leader string, index uint64) {
+	ctx.Request(ctx.Runtime().Peer(model.NodeID(leader), messages.CatalogPath),
+		messages.StatusLookup(index, &messages.ClusterStatus{}))
+}
+
+// onLeaderStatus gives up the log with the answer to askWhereLogsPart. The request number is its index.
 func (l *Log) onLeaderStatus(ctx *runtime.Context, m *messages.LookupReply) {
-	snapshot := m.Header.GetRequest()
-	// This is "" unless a leader's snapshot still contradicts this log, and that leader can spare this node.
+	differs := m.Header.GetRequest()
+	// This is "" unless a leader still contradicts this log, and that leader can spare this node.
 	leader := l.history.ReleasedBy()
-	// A catalog that has not applied the snapshot's entries may not know the term in which the logs part.
-	if leader == "" || m.Applied < snapshot || len(m.Answers) != 1 {
-		return // the leader repeats its snapshot
+	// A catalog that has not applied that entry may not know the term in which the logs part.
+	if leader == "" || m.Applied < differs || len(m.Answers) != 1 || l.applied < l.committed {
+		return // the leader repeats its message
 	}
 	own := l.ownLog().Committed
-	from := catalog.ReplacedInLog(m.Answers[0].GetStatus().GetCluster().GetTermStarts(), own.Term, own.Index, l.termAt)
-	// The logs differ at the snapshot's last entry at the latest, even if the catalog shows no difference.
-	from = min(cmp.Or(from, snapshot), snapshot)
+	starts := m.Answers[0].GetStatus().GetCluster().GetTermStarts()
+	from := catalog.ReplacedFrom(starts, l.termStarts, own.Term, own.Index)
+	// The logs differ at that entry at the latest, even if the catalog shows no difference.
+	from = min(cmp.Or(from, differs), differs)
 	l.giveUp(ctx, leader, replacedReason(from, own), from)
 }
 

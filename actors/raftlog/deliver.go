@@ -9,6 +9,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/messages"
+	"tiercel/store/datadir"
 	"tiercel/store/wal"
 )
 
@@ -93,7 +94,9 @@ func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 	}
 	if l.cfg.CommitMarks != nil && l.committed > before && l.leader != raft.None {
 		// Under a leader, this also lowers the mark of a log that was rolled back: the cluster has moved on.
-		l.cfg.CommitMarks.MarkCommit(l.cfg.RaftID, l.committed)
+		l.cfg.CommitMarks.MarkCommit(datadir.CommitMark{
+			RaftID: l.cfg.RaftID, Index: l.committed, Term: entries[len(entries)-1].GetTerm(),
+		})
 	}
 	l.deliver(ctx, out)
 }

@@ -87,6 +87,7 @@ func (l *Log) onApplied(ctx *runtime.Context, m *messages.EntriesApplied) {
 		return // meant for this actor before its restart; the catalog reports its position again
 	}
 	l.applied = m.Applied
+	l.setTermStarts(m.TermStarts)
 	// rebuilds counts the attempts to rebuild the catalog's index since it last applied an entry. While one is pending,
 	// attached is false. A confirmation then comes from the old index, and does not show that the rebuild has helped.
 	if l.attached {

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -43,10 +44,12 @@ type Config struct {
 	// MarkLog writes the log mark: a file outside the log that says how far the log of a sole voter is durable. It lets
 	// the next start detect a log that has lost its end.
 	MarkLog func(raftID, index uint64) error
+	// TermStarts, if not nil, receives the masters in the catalog, for HasMark.
+	TermStarts *atomic.Pointer[[]*messages.TermStart]
 	// CommitMarks, if not nil, holds the commit mark: how far this log was committed, as the node's disks know it.
 	CommitMarks interface {
-		MarkCommit(raftID, index uint64)
-		CommitMark() datadir.LogMark
+		MarkCommit(datadir.CommitMark)
+		CommitMark() datadir.CommitMark
 	}
 	// Steps runs offloaded work in the order in which it was requested: the calls of OpenWAL, and the changes of
 	// node.yaml about a restored disk. It must outlive restarts of the actor, because offloaded work does.
@@ -143,9 +146,10 @@ type Log struct {
 	succession  succession // how this node came to lead
 
 	// Detection of disks that were restored from an older state (history.go, lone_voter.go).
-	history     *restored.History  // what the other members know about this node's log
-	helloSentAt time.Time          // when this node last asked them
-	loneVoter   restored.LoneVoter // a sole voter's wait for its learners, before it leads
+	termStarts  []*messages.TermStart // in the catalog, as of applied
+	history     *restored.History     // what the other members know about this node's log
+	helloSentAt time.Time             // when this node last asked them
+	loneVoter   restored.LoneVoter    // a sole voter's wait for its learners, before it leads
 	// givingUp is set, and never cleared, when this node must no longer act under its Raft id: its log has lost
 	// entries, or it was removed from the group.
 	givingUp bool

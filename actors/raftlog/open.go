@@ -89,11 +89,19 @@ func (l *Log) offloadStartState(ctx *runtime.Context, report *messages.CatalogLo
 	committed := l.committed
 	takeover := l.cfg.Takeover
 	identity := l.cfg.Identity
+	var mark datadir.CommitMark
+	if l.cfg.CommitMarks != nil {
+		mark = l.cfg.CommitMarks.CommitMark()
+	}
 	fs := ctx.Runtime().FS()
 
 	ctx.Offload(func() any {
 		start := readStartState(w, committed, report, takeover)
 		start.logMark = datadir.ReadLogMark(fs, identity())
+		if mark.AppliesTo(identity()) {
+			start.commitMark = mark.Index
+			start.markReplaced = mark.Index <= start.commitIndex && !HasMark(w, report.TermStarts, mark)
+		}
 
 		// The log mark is a file outside the log that says how far the log was durable. No other member can give a
 		// single node the entries that its log has lost, so it must not start with a log that ends before the mark.
@@ -133,6 +141,7 @@ func (l *Log) reattach(ctx *runtime.Context, report *messages.CatalogLoaded) {
 func (l *Log) attach(report *messages.CatalogLoaded) {
 	l.attached = true
 	l.applied = report.Applied
+	l.setTermStarts(report.TermStarts)
 	l.delivered = report.Applied
 	l.window = window{}
 	l.snapshotRows = report.Rows
@@ -174,13 +183,15 @@ type startState struct {
 	err          error
 	needsRebuild bool // the log cannot continue from the catalog's index
 
-	commitIndex uint64                   // the newest entry that is known to be committed
-	commitTerm  uint64                   // the term of that entry
-	conf        *raftpb.ConfState        // the voters and learners at commitIndex
-	confIndex   uint64                   // at or after their newest change; 0 if the snapshot has the same ones
-	snapshot    *raftpb.SnapshotMetadata // of the catalog's newest snapshot, or nil
-	uncommitted []*raftpb.Entry          // the entries after commitIndex
-	logMark     uint64                   // the index that a sole voter's log had reached before this start, or 0
+	commitIndex  uint64                   // the newest entry that is known to be committed
+	commitTerm   uint64                   // the term of that entry
+	conf         *raftpb.ConfState        // the voters and learners at commitIndex
+	confIndex    uint64                   // at or after their newest change; 0 if the snapshot has the same ones
+	snapshot     *raftpb.SnapshotMetadata // of the catalog's newest snapshot, or nil
+	uncommitted  []*raftpb.Entry          // the entries after commitIndex
+	logMark      uint64                   // the index that a sole voter's log had reached before this start, or 0
+	commitMark   uint64                   // the index in the commit mark of the disks, or 0
+	markReplaced bool                     // the log has committed another entry there
 }
 
 // readStartState checks the write-ahead log against the catalog's report, and reads the entries after the catalog's
@@ -365,10 +376,8 @@ func (l *Log) startRaft(ctx *runtime.Context, start *startState) error {
 	l.silence.leaderSeenAt = ctx.Now() // an existing leader gets the usual time to be heard before this node campaigns
 	l.history.Start(l.ownLog(), l.cfg.Identity().RestoredDisk, ctx.Now())
 	// A sole voter has its log mark for this, and a takeover makes one on purpose.
-	if l.cfg.CommitMarks != nil && !l.isSoleVoter() {
-		if mark := l.cfg.CommitMarks.CommitMark(); mark.RaftID == l.cfg.RaftID {
-			l.history.RequireMark(mark.Index)
-		}
+	if !l.isSoleVoter() {
+		l.history.RequireMark(start.commitMark, start.markReplaced)
 	}
 
 	switch {

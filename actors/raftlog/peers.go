@@ -217,13 +217,13 @@ func (l *Log) receiveRaftMessage(ctx *runtime.Context, frame *messages.RaftMessa
 // Raft compares the candidate's log only with the local one, and both may have lost the same committed entry. So the
 // vote is denied if the candidate lacks an entry that any member has reported as committed. It is also denied for a
 // while after this node has found that its own disk was restored, so that the intact voters decide the election if they
-// are enough.
+// are enough, and to a candidate that has contradicted the entries committed here.
 func (l *Log) interceptVoteRequest(ctx *runtime.Context, node string, m *raftpb.Message) bool {
 	if !isVoteRequest(m) {
 		return false
 	}
 	candidateEnd := logconf.Position{Term: m.GetLogTerm(), Index: m.GetIndex()}
-	if l.history.Supports(candidateEnd, ctx.Now()) {
+	if l.history.Supports(candidateEnd, ctx.Now()) && !l.history.Rival(m.GetFrom()) {
 		return false
 	}
 	// In place of a vote, the candidate gets an empty frame, which tells it what this node knows about the log.

@@ -19,10 +19,13 @@ func (l *Log) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) {
 	if followsLeader || a.EpochTerm < l.term {
 		return
 	}
+	if l.applied < l.committed {
+		return // l.termStarts may be incomplete, and the next heartbeat brings the notice again
+	}
 	// Voters with restored disks may have removed this node while it was down. No leader will show it that its newest
 	// entries were replaced, and it may be the only node that can replay them.
 	own := l.ownLog().Committed
-	if from := catalog.ReplacedInLog(a.TermStarts, own.Term, own.Index, l.termAt); from != 0 {
+	if from := catalog.ReplacedFrom(a.TermStarts, l.termStarts, own.Term, own.Index); from != 0 {
 		if !l.givingUp {
 			l.giveUp(ctx, "the master", replacedReason(from, own), from)
 		}

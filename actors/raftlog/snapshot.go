@@ -161,7 +161,7 @@ func (l *Log) onSnapshotInstalled(ctx *runtime.Context, m *messages.SnapshotInst
 	if err := m.Error.Err("install snapshot"); err != nil {
 		// The catalog has found that the cluster's log lacks entries that are committed here. Replaced records that,
 		// and reports whether the leader can spare this node. If not, the leader sends the snapshot again.
-		if m.ReplacedFrom != 0 && l.history.Replaced() {
+		if m.ReplacedFrom != 0 && l.history.Replaced(l.incomingSnapshot.GetFrom()) {
 			l.giveUp(ctx, string(l.peers.nodes[l.incomingSnapshot.GetFrom()]), err.Error(), m.ReplacedFrom)
 			return
 		}
@@ -169,7 +169,10 @@ func (l *Log) onSnapshotInstalled(ctx *runtime.Context, m *messages.SnapshotInst
 		return
 	}
 	// The catalog is now ahead of the log. l.committed follows when Raft has accepted the snapshot and it is stored.
-	l.applied = max(l.applied, m.Index)
+	if m.Index >= l.applied {
+		l.applied = m.Index
+		l.setTermStarts(m.TermStarts)
+	}
 	l.delivered = max(l.delivered, m.Index)
 	l.snapshotIndex = m.Index
 	l.incomingInstalled = true

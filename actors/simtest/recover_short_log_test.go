@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/internal/data/recovery"
+	"tiercel/messages"
 )
 
 func TestStory_ASingleNodeWhoseLogLostItsEndRefusesToStartAndIsRecovered(t *testing.T) {
@@ -73,29 +74,76 @@ func TestStory_ASingleNodeWhoseDataDirectoryWasRolledBackIsRecoveredFromItsDisks
 
 // A master with the old catalog would quarantine the newer volumes, to which compaction may have moved older files.
 func TestStory_VotersWhoseDataDirectoriesWereRolledBackElectNoMasterAndAreRecovered(t *testing.T) {
-	p := newProbeOf(t, Params{Seed: 6106, Nodes: 3, Disks: 2, Still: true})
+	p := rolledBackVoters(t)
+	for _, h := range p.story.hosts {
+		h.turnOn()
+	}
+	require.False(t, p.story.world.RunUntil(p.story.serving, 2*time.Minute), "the outdated catalog has a master")
+	p.recoverRolledBack()
+}
+
+func TestStory_DisksThatAreMountedAfterVotersWereRolledBackStayClosedAndAreRecovered(t *testing.T) {
+	p := rolledBackVoters(t)
 	hosts, world := p.story.hosts, p.story.world
+	for _, h := range hosts {
+		for _, d := range h.contentDisks() {
+			d.unmount()
+		}
+		h.turnOn()
+	}
+	require.True(t, world.RunUntil(func() bool { return p.story.master() != nil }, time.Minute))
+	for range 40 { // the outdated log grows beyond the disks' marks
+		p.host = p.story.master()
+		ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{
+			Header: p.header(), Tenant: clientTenant, Path: "/models/absent",
+		})
+	}
+	for _, h := range hosts {
+		for _, d := range h.contentDisks() {
+			d.putBack()
+		}
+	}
+	world.Run(time.Minute)
+	for _, h := range hosts {
+		for _, d := range h.contentDisks() {
+			require.Nil(t, d.volumes(), "%s of %s is open", d.path, h.name)
+		}
+		h.turnOff(false)
+	}
+
+	for _, h := range hosts {
+		h.turnOn()
+	}
+	require.False(t, world.RunUntil(p.story.serving, 2*time.Minute), "a restart has hidden the rollback")
+	p.recoverRolledBack()
+}
+
+// rolledBackVoters returns three stopped voters whose data directories have /models/old, and whose disks also have
+// /models/new.
+func rolledBackVoters(t *testing.T) *probe {
+	p := newProbeOf(t, Params{Seed: 6106, Nodes: 3, Disks: 2, Still: true})
 	p.host = p.story.master()
 	require.Nil(t, p.put("/models/old", "old", nil).Error)
 	old := map[*host]diskState{}
-	for _, h := range hosts {
+	for _, h := range p.story.hosts {
 		old[h] = h.copyDisk()
 	}
 	require.Nil(t, p.put("/models/new", "new", nil).Error)
 	p.journaled()
-	world.Run(2 * time.Second)
-	for _, h := range hosts {
+	p.story.world.Run(2 * time.Second)
+	for _, h := range p.story.hosts {
 		h.turnOff(false)
 		h.node.ReplaceDisk(old[h].disk, old[h].incarnation)
 		h.index.close()
 		h.epoch, h.index = model.Epoch{}, storedIndex{}
 	}
 	p.story.watch = newWatched()
+	return p
+}
 
-	for _, h := range hosts {
-		h.turnOn()
-	}
-	require.False(t, world.RunUntil(p.story.serving, 2*time.Minute), "the outdated catalog has a master")
+// recoverRolledBack follows the advice of the status after rolledBackVoters, and requires both files.
+func (p *probe) recoverRolledBack() {
+	hosts := p.story.hosts
 	for _, h := range hosts {
 		h.turnOff(false)
 	}
@@ -106,7 +154,7 @@ func TestStory_VotersWhoseDataDirectoriesWereRolledBackElectNoMasterAndAreRecove
 			command = recovery.Recover
 		}
 		_, err := command(opt)
-		require.NoError(t, err)
+		require.NoError(p.t, err)
 	}
 	p.comeBack(hosts[0])
 	p.requireAll(map[string]string{"/models/old": "old", "/models/new": "new"})

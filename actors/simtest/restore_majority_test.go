@@ -119,6 +119,64 @@ func TestStory_AVoterThatWasReplacedWhileItWasDownReplaysWhatTheOthersHaveLost(t
 	p.requireThere(paths)
 }
 
+// The cluster is restarted after the snapshot, so the lost entries can have a later term than the restored voters' new
+// ones. Raft then prefers the returning voter. Either log may have been truncated by then.
+func TestStory_AVoterThatReturnsWithALaterTermYieldsToTheRestoredMajority(t *testing.T) {
+	for number := range 6 {
+		p := newProbeOf(t, Params{Seed: 7300 + uint64(number), Nodes: 3, Still: true})
+		world, late := p.story.world, p.story.master()
+		p.host = late
+		before := p.putMany("before", 5)
+		world.Run(3 * time.Second)
+		old := map[*host]diskState{}
+		for _, h := range p.story.hosts {
+			if h != late {
+				old[h] = h.copyDisk()
+			}
+		}
+		lost := p.putMany("lost", 5+30*(number%2))
+		for range 4 { // each restart skips up to a thousand terms
+			for _, h := range p.story.hosts {
+				h.turnOff(false)
+			}
+			for _, h := range p.story.hosts {
+				h.turnOn()
+			}
+			require.True(t, world.RunUntil(p.story.serving, time.Minute), "%d: %s", number, p.story.state())
+		}
+		p.host = p.story.master()
+		p.putMany("last", 5)
+		world.Run(time.Second)
+		lostTerm := p.host.catalog.Cluster().Term
+		for _, h := range p.story.hosts {
+			h.turnOff(false)
+		}
+		late.staleRaftID, p.story.watch = late.data.Dir.Identity().RaftID, newWatched()
+		for _, h := range p.story.hosts {
+			if state, restored := old[h]; restored {
+				h.restoreDisk(state)
+				h.turnOn()
+			}
+		}
+		require.True(t, world.RunUntil(func() bool {
+			m := p.story.master()
+			return m != nil && m != late && m.ready
+		}, time.Minute), "%d: %s", number, p.story.state())
+		p.host = p.story.master()
+		require.Less(t, p.host.catalog.Cluster().Term, lostTerm)
+		since := p.putMany("since", 5+30*(number%3))
+
+		late.turnOn()
+		require.True(t, world.RunUntil(func() bool {
+			return p.story.serving() && late.votes() && late.data.Dir.Identity().RaftID != late.staleRaftID
+		}, 2*time.Minute), "%d: %s", number, p.story.state())
+		p.host = p.story.master()
+		p.requireThere(before)
+		p.requireThere(since)
+		p.requireKept(late.node.FS(), lost)
+	}
+}
+
 // requireKept wants files in the tars that a disk has.
 func (p *probe) requireKept(fs *vfs.MemFS, paths []string) {
 	p.t.Helper()

@@ -187,11 +187,17 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 		h.id = fmt.Sprintf("%s.%08x", ctx.Runtime().Node(), uint32(ctx.Rand()))
 	}
 	dir := w.cfg.Dir
+	check := w.cfg.CheckDisk
 	// An unused disk has no content to save, so it is opened again only if it can be written.
 	mustWrite := d != nil && d.unused
 	m.examining = nil
 	m.began = ctx.Now()
 	m.opening = startJob(ctx, h, func() (disks.Found, error) {
+		if check != nil && action == disks.Attach {
+			if err := check(h.fs); err != nil {
+				return found, err
+			}
+		}
 		return found, h.open(dir, action, found.Label.Disk, mustWrite)
 	})
 }

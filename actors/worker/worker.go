@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/datadir"
+	"tiercel/store/vfs"
 	"tiercel/store/volume"
 )
 
@@ -61,6 +62,8 @@ type Config struct {
 	DataDir runtime.Producer
 	Disk    func(Opened) runtime.Actor
 
+	// CheckDisk returns why a disk of this node must not be opened now, or nil. It may block, and may be nil.
+	CheckDisk func(vfs.FS) error
 	// Inspect returns what the operating system knows about a path. It may block, and may be nil.
 	Inspect func(path string) Hardware
 	// MountID returns a text that changes when another file system is mounted at a path. It must not access that file

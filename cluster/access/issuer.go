@@ -96,7 +96,11 @@ func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*message
 	}
 	// Sessions refer to the issuer's id. It stays only if no trust is withdrawn, and the row is not suspended: a
 	// suspended issuer may have been revoked in changes that were lost.
-	if !old.Suspended && d.trustsAllOf(issuer, old.GetIssuer()) {
+	// A mapping to a deleted principal counts as withdrawn, because a restore can bring that principal back.
+	orphaned := slices.ContainsFunc(old.GetIssuer().GetMappings(), func(m *messages.ClaimMapping) bool {
+		return d.table.ByID(m.PrincipalId) == nil
+	})
+	if !old.Suspended && !orphaned && d.trustsAllOf(issuer, old.GetIssuer()) {
 		row.Id = old.Id
 		row.Version = old.Version
 	} else {

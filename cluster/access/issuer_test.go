@@ -296,7 +296,7 @@ func TestSetIssuer_ContinuesTrustOnlyInAnUnsuspendedIssuerAndTheSamePrincipals(t
 		"it was suspended":  {func(o *office) { o.suspend(o.issuer()) }, func(*messages.IssuerRow) {}, false, false},
 		"another principal": {func(*office) {}, remap, false, false},
 		"its principal was deleted": {
-			func(o *office) { o.apply(o.admin().Delete(o.table.ByID(o.team.ID))) }, remap, true, false,
+			func(o *office) { o.apply(o.admin().Delete(o.table.ByID(o.team.ID))) }, remap, false, false,
 		},
 	} {
 		o := newOffice(t)
@@ -320,4 +320,16 @@ func TestSetIssuer_RecordsTheAdminWhoLetsItAcceptMoreTokens(t *testing.T) {
 
 func TestHasAllKeys_IsNotCertainOfKeysThatComeFromDiscovery(t *testing.T) {
 	assert.False(t, hasAllKeys("", `{"keys":[]}`))
+}
+
+// A restore can bring the principal back under its id, and a new mapping to it would then revive the old sessions.
+func TestSetIssuer_EndsTheSessionsOfAMappingWhosePrincipalWasDeleted(t *testing.T) {
+	orphan := mappingOf("sub=*")
+	orphan.PrincipalId = 0
+	old := &messages.IssuerRow{Url: "https://a", Audiences: []string{"a"}, Mappings: []*messages.ClaimMapping{orphan}}
+	table := TableOf(newParty(20, &model.Principal{Tenant: "acme"}).row,
+		&messages.AccessRow{Name: "idp", Id: 5, Version: 1, Kind: &messages.AccessRow_Issuer{Issuer: old}})
+	change, err := (&Delegator{table: table, who: &model.Principal{Role: model.RoleAdmin}}).SetIssuer("idp", old)
+	require.NoError(t, err)
+	assert.Zero(t, change.Put[len(change.Put)-1].Id)
 }

@@ -207,6 +207,11 @@ func (t tree) publish(m *messages.ChangeRelease) {
 		if plain := t.current(m.Directory + name); plain != nil && plain.Crc32C == row.Crc32C {
 			t.shareFile(m.Directory + name) // the release takes an unchanged file from the directory
 			t.addVersion(stored+name, plain, nil, sharedCharge, restamped(plain), "digests.sha256")
+			if plain.Meta[model.MetaTags] != row.Meta[model.MetaTags] { // or only the tags of that file
+				const tags = "meta." + model.MetaTags
+				t.addVersion(stored+name, row, nil, sharedCharge, restamped(row), tags)
+				t.addVersion(m.Directory+name, row, nil, "modified_unix_ms link_stamp", sharedCharge, tags)
+			}
 		}
 		t.addVersion(stored+name, row, nil, sharedCharge, restamped(row))
 	}

@@ -164,40 +164,40 @@ func (c *Catalog) masterStarted(e core.Entry, started *messages.MasterStarted) *
 	return &messages.CommandResult{Version: e.Index}
 }
 
-// ReplacedFrom compares the cluster's log with that of a node, which has committed the entry at index in term. It
-// returns the index from which the cluster's log has other entries, or 0 if the row shows no such difference.
+// ReplacedFrom compares the masters of a leader's log with those of a node, whose catalog has applied the entry at
+// index, which is of term. It returns the index from which the leader's log has other entries, or 0 if there is no
+// such difference.
 //
-// In Raft, a later master has all entries that were committed before it, so it starts after index. It can start at or
-// before index only if the voters that elected it had lost a part of their logs.
-func ReplacedFrom(cluster *messages.ClusterRow, term, index uint64) uint64 {
-	for _, start := range cluster.GetTermStarts() {
-		if start.Term > term && start.Index <= index {
+// In Raft, a later master has all entries that were committed before it. So the node knows each master that has started
+// up to index, unless the voters that elected that master had lost a part of their logs.
+func ReplacedFrom(leader, own []*messages.TermStart, term, index uint64) uint64 {
+	for _, start := range leader {
+		if start.Index > index {
+			break
+		}
+		known := slices.ContainsFunc(own, func(s *messages.TermStart) bool {
+			return s.Term == start.Term && s.Index == start.Index
+		})
+		forgotten := len(own) == maxTermStarts && start.Index < own[0].Index
+		if start.Term > term || !(known || forgotten) {
 			return start.Index
 		}
 	}
 	return 0
 }
 
-// ReplacedInLog is ReplacedFrom for a node that can look up the terms of its entries. termAt returns 0 for an entry
-// that it no longer has. Unlike ReplacedFrom, it also finds a difference if the node's log has gone on to later terms
-// than the cluster's, which is a matter of chance after a restart.
-func ReplacedInLog(starts []*messages.TermStart, term, index uint64, termAt func(index uint64) uint64) uint64 {
-	for _, start := range starts {
-		if start.Index > index {
-			break
-		}
-		// The term of a snapshot's last entry does not count, because a recovery chooses a new one.
-		var own uint64
-		if termAt(start.Index-1) != 0 {
-			own = termAt(start.Index)
-		}
-		// A master that is elected again can log its earlier start in the later term, which then has a start, too.
-		known := slices.ContainsFunc(starts, func(s *messages.TermStart) bool { return s.Term == own })
-		if start.Term > term || (own != 0 && (own < start.Term || !known)) {
-			return start.Index
-		}
+// MayHaveEntry reports whether a log with these masters can have had an entry of a term at an index, which it has
+// applied.
+func MayHaveEntry(starts []*messages.TermStart, term, index uint64) bool {
+	next := slices.IndexFunc(starts, func(s *messages.TermStart) bool { return s.Index > index })
+	if next < 0 {
+		return len(starts) == 0 || starts[len(starts)-1].Term == term
 	}
-	return 0
+	if next == 0 || starts[next-1].Term == term {
+		return true
+	}
+	// A term begins a few entries before its MasterStarted, and that of a master that has failed early has none.
+	return starts[next-1].Term < term && term <= starts[next].Term && starts[next].Index-index <= beforeStart
 }
 
 // MasterOf returns a row with only the fields that Follows compares, to be sent to another node.

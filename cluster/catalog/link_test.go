@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -353,4 +354,16 @@ func TestLink_TagsMakeNoVersionAndUndoNoWrite(t *testing.T) {
 	b.mustDo(dated(3000, b.put("/m/f", 20)))
 	tag(4000, "k=2")
 	assert.Equal(t, []string{"/m/f=20"}, b.filesAndConflicts())
+}
+
+func TestLink_SendsNoPublicACLThatItsBucketIgnores(t *testing.T) {
+	for _, ownership := range []string{"ObjectWriter", guard.OwnerEnforced} {
+		a, b := linkedRigs(t, true)
+		put := a.put("/m/f", 10)
+		put.GetPutFile().File.Public = true
+		a.mustDo(put)
+		a.mustDo(changeBucket("m", &messages.BucketRow{Ownership: ownership}, nil))
+		ship(a, b)
+		assert.Equal(t, ownership != guard.OwnerEnforced, b.c.Version("default", "/m/f", 0).Public, ownership)
+	}
 }

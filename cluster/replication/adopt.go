@@ -5,6 +5,7 @@ import (
 
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -115,6 +116,11 @@ func JudgeUnlisted(
 	replaced := slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
 		return m.Fragment == r.Fragment && whole(m) && reach.Reports(m.Disk)
 	})
+	// Nobody may have read the only whole replica for weeks. It proves itself when repair copies it, and repair reuses
+	// this copy if it chooses its disk. Fragments are replaced only by rebuilding them.
+	if !row.Scheme().Coded() && row.Tolerates(whole) < 1 {
+		replaced = replaced && tier.WantedOf(row, cluster.GetTiers(), int(cluster.GetReplicationFactor())) < 2
+	}
 	// Even a whole member has only the bytes up to SealedEnd, so it does not replace a longer copy of a cut volume.
 	hasLostEnd := lacksEnd(row) && r.End > row.SealedEnd
 	switch {

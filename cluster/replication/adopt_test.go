@@ -72,15 +72,20 @@ func TestJudgeUnlisted_DeletesOnlyWhatAWorkingDiskHas(t *testing.T) {
 		change func(*world)
 		want   Verdict
 	}{
-		"a member has its bytes":       {func(*world) {}, Delete},
-		"nothing refers to the volume": {func(w *world) { w.down, w.row.LiveBytes = true, 0 }, Delete},
-		"the member has not reported":  {func(w *world) { w.silent = true }, Keep},
-		"the member is down":           {func(w *world) { w.down = true }, Adopt},
-		"the member is damaged":        {func(w *world) { w.row.Members[0].Damaged = true }, Adopt},
-		"all members were removed":     {func(w *world) { w.row.Members = nil }, Adopt},
-		"before the finalization":      {func(w *world) { w.down = true; w.cluster.ClusterVersion-- }, Keep},
-		"its files are broken":         {func(w *world) { w.down, w.copy.ReplicaGen = true, 0 }, Keep},
-		"it predates a reopening":      {func(w *world) { w.down, w.copy.Generation = true, 1 }, Keep},
+		"a member has its bytes":         {func(*world) {}, Delete},
+		"nothing refers to the volume":   {func(w *world) { w.down, w.row.LiveBytes = true, 0 }, Delete},
+		"the member lacks a second copy": {func(w *world) { w.row.Tier, w.cluster.ReplicationFactor = 1, 3 }, Keep},
+		"two members have its bytes": {func(w *world) {
+			w.row.Tier, w.cluster.ReplicationFactor = 1, 3
+			w.row.Members = append(w.row.Members, &messages.VolumeMember{Disk: "b", Verified: true})
+		}, Delete},
+		"the member has not reported": {func(w *world) { w.silent = true }, Keep},
+		"the member is down":          {func(w *world) { w.down = true }, Adopt},
+		"the member is damaged":       {func(w *world) { w.row.Members[0].Damaged = true }, Adopt},
+		"all members were removed":    {func(w *world) { w.row.Members = nil }, Adopt},
+		"before the finalization":     {func(w *world) { w.down = true; w.cluster.ClusterVersion-- }, Keep},
+		"its files are broken":        {func(w *world) { w.down, w.copy.ReplicaGen = true, 0 }, Keep},
+		"it predates a reopening":     {func(w *world) { w.down, w.copy.Generation = true, 1 }, Keep},
 		"it missed an empty reopening": {func(w *world) {
 			w.down, w.copy.Generation, w.row.GenerationStart = true, 1, 100
 		}, Adopt},
@@ -100,7 +105,7 @@ func TestJudgeUnlisted_DeletesOnlyWhatAWorkingDiskHas(t *testing.T) {
 			cluster: &messages.ClusterRow{ClusterVersion: model.Version02},
 			row: &messages.VolumeRow{
 				State: messages.VolumeState_SEALED, Generation: 2, LiveBytes: 1, SealedEnd: 100, CommittedEnd: 100,
-				Members: []*messages.VolumeMember{{Disk: "a", ReplicaGen: 7, Verified: true}},
+				Tier: 3, Members: []*messages.VolumeMember{{Disk: "a", ReplicaGen: 7, Verified: true}},
 			},
 			copy: &messages.VolumeReport{Generation: 2, ReplicaGen: 5, End: 100},
 		}

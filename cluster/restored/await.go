@@ -56,7 +56,7 @@ type Abandoned struct {
 func (h *History) Await(g Group, end logconf.Position, tick time.Duration, now time.Time) *Abandoned {
 	newest := end
 	for _, id := range slices.Concat(g.Conf.Voters, g.Conf.VotersOutgoing) {
-		if id != h.self && g.InContact(id) && newest.Before(h.ends[id]) {
+		if id != h.self && g.InContact(id) && !h.Rival(id) && newest.Before(h.ends[id]) {
 			newest = h.ends[id]
 		}
 	}

@@ -50,7 +50,7 @@ func (h *History) CompareEntries(m *raftpb.Message, own logconf.Own, spare bool)
 	// From here on, the logs agree up to prev and differ at a committed entry, so this log cannot be kept. But the
 	// leader may still need this node for its quorum.
 	case !spare:
-		h.replaced = true // the leader learns of it, and says when this node may give up its log
+		h.contradictedBy(m.GetFrom())
 		return Verdict{Action: Ignore}
 	default:
 		return Verdict{Action: GiveUp, ReplacedFrom: at, Reason: fmt.Sprintf(
@@ -66,12 +66,17 @@ func (h *History) SnapshotContradicts(m *raftpb.Message, own logconf.Own, leader
 	if m.GetTerm() < own.Term || logconf.Contradicts(own, end, nil) == 0 {
 		return false
 	}
-	h.replaced = true
-	h.replacedBy = leader
+	h.ReplacedBy(m.GetFrom(), leader)
 	return true
 }
 
-// ReleasedBy returns the leader whose snapshot contradicts this log, once this node may give the log up; else "".
+// ReplacedBy records that a leader contradicts this log, at a point that only its catalog can tell.
+func (h *History) ReplacedBy(raftID uint64, node string) {
+	h.contradictedBy(raftID)
+	h.replacedBy = node
+}
+
+// ReleasedBy returns the node of ReplacedBy, once this node may give the log up; else "".
 func (h *History) ReleasedBy() string {
 	if !h.spare {
 		return ""
@@ -79,9 +84,9 @@ func (h *History) ReleasedBy() string {
 	return h.replacedBy
 }
 
-// Replaced records that the cluster has replaced committed entries, and reports whether the log may be given up now.
-func (h *History) Replaced() bool {
-	h.replaced = true
+// Replaced records that a leader has replaced committed entries, and reports whether the log may be given up now.
+func (h *History) Replaced(leader uint64) bool {
+	h.contradictedBy(leader)
 	return h.spare
 }
 
@@ -90,4 +95,5 @@ func (h *History) Replaced() bool {
 func (h *History) CommitAdvanced() {
 	h.replaced = false
 	h.replacedBy = ""
+	clear(h.rivals)
 }

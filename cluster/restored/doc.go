@@ -8,6 +8,6 @@
 //
 // Read first: history.go (detecting a loss), leaving.go (giving up a log), election.go (votes and terms), await.go
 // (committed entries that no reachable voter has), compare.go (a leader that contradicts committed entries),
-// mark.go (disks that are newer than the log), lone_voter.go. actors/raftlog carries out the results. Imports
-// cluster/logconf, cluster/model and messages.
+// rival.go (which side prevails then), mark.go (disks that are newer than the log), lone_voter.go. actors/raftlog
+// carries out the results. Imports cluster/logconf, cluster/model and messages.
 package restored

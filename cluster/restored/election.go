@@ -18,14 +18,14 @@ func (h *History) Supports(end logconf.Position, now time.Time) bool {
 	// loss and restored are the reasons why this node may have forgotten entries or votes. Apart from that, it never
 	// supports a log that lacks the floor, which is the newest entry known to be committed.
 	abstains := (h.loss != "" || h.restored != "") && now.Sub(h.lossSince) < AbstainIntervals*h.interval
-	return !abstains && !end.Before(h.floor) && end.Index >= h.marked
+	return !abstains && !end.Before(h.floor) && h.reachesMark(end.Index)
 }
 
 // SawLeader records that a term has a leader.
 func (h *History) SawLeader(term uint64) {
 	h.hadLeader = true
 	h.leaderTerm = term
-	h.marked = 0
+	h.RequireMark(0, false)
 }
 
 // HadLeader reports whether the newest known leader is of this term, perhaps by a vote that this node has forgotten.

@@ -151,9 +151,9 @@ func TestLoneVoter_SaysWhyItWaitsAndRefusesToLeadWithoutMarkedEntries(t *testing
 
 func TestSupports_NoLogBeforeTheCommitMarkUntilThereIsALeader(t *testing.T) {
 	h, everybody := started(""), func(uint64) bool { return true }
-	h.RequireMark(10)
+	h.RequireMark(10, false)
 	assert.Empty(t, h.MarkReason(three, everybody), "this log reaches the mark")
-	h.RequireMark(12)
+	h.RequireMark(12, false)
 	assert.False(t, h.Supports(logOf(11).End(), at(999)))
 	assert.True(t, h.Supports(logOf(12).End(), at(0)))
 	assert.Contains(t, h.MarkReason(three, everybody), "recover --discard-log")
@@ -163,7 +163,7 @@ func TestSupports_NoLogBeforeTheCommitMarkUntilThereIsALeader(t *testing.T) {
 	assert.NotEmpty(t, h.MarkReason(three, func(id uint64) bool { return id != 2 }))
 
 	h = started("")
-	h.RequireMark(12)
+	h.RequireMark(12, false)
 	h.SawLeader(2)
 	assert.True(t, h.Supports(logOf(11).End(), at(0)))
 }

@@ -17,13 +17,16 @@ type History struct {
 
 	// floor is the newest entry that some member knows to be committed. A voter without it cannot be elected, unless no
 	// voter that has it comes back (Await).
-	floor      logconf.Position
-	awaited    awaited
-	marked     uint64                      // the commit mark of the disks, until there is a leader (mark.go)
-	ends       map[uint64]logconf.Position // of each member's log, as it reported
-	reported   map[uint64]uint64           // newest committed entry that each member has reported
-	reportedTo map[uint64]uint64           // the same, by this node to each member since its start
-	firstTerms map[uint64]uint64           // of each member when it was first heard after the start
+	floor        logconf.Position
+	awaited      awaited
+	marked       uint64                      // the commit mark of the disks, until there is a leader (mark.go)
+	markReplaced bool                        // this log has committed another entry in place of the marked one
+	ends         map[uint64]logconf.Position // of each member's log, as it reported
+	committedBy  map[uint64]logconf.Position // what each member has contributed to the floor
+	rivals       map[uint64]uint64           // the last term in the log of each rival (rival.go)
+	reported     map[uint64]uint64           // newest committed entry that each member has reported
+	reportedTo   map[uint64]uint64           // the same, by this node to each member since its start
+	firstTerms   map[uint64]uint64           // of each member when it was first heard after the start
 
 	lastAtStart, committedAtStart uint64
 	leaderTerm                    uint64 // newest term whose leader this node has known
@@ -36,7 +39,7 @@ type History struct {
 	// have given votes that it has forgotten.
 	restored   string
 	replaced   bool   // the cluster has other entries in place of some that are committed here
-	replacedBy string // the leader whose snapshot has shown that, or ""
+	replacedBy string // the node of ReplacedBy, or ""
 	spare      bool   // the leader has a quorum without this node
 
 	leaving      map[uint64]*leaver // members that want to give up their logs
@@ -50,6 +53,7 @@ func New(self uint64, interval time.Duration) *History {
 		self: self, interval: interval,
 		reported: make(map[uint64]uint64), ends: make(map[uint64]logconf.Position), leaving: make(map[uint64]*leaver),
 		reportedTo: make(map[uint64]uint64), firstTerms: make(map[uint64]uint64),
+		committedBy: make(map[uint64]logconf.Position), rivals: make(map[uint64]uint64),
 	}
 }
 
@@ -94,10 +98,16 @@ func (h *History) Learn(m *messages.RaftMessages, own logconf.Own, conf *raftpb.
 	if h.awaited.over && !logconf.Voter(conf, m.From) {
 		committed = logconf.Position{} // a learner cannot be elected, so entries that only learners have are given up
 	}
+	h.ends[m.From] = endOf(m)
+	if h.Rival(m.From) {
+		committed = logconf.Position{}
+	}
 	if h.floor.Before(committed) {
 		h.floor = committed
 	}
-	h.ends[m.From] = endOf(m)
+	if h.committedBy[m.From].Before(committed) {
+		h.committedBy[m.From] = committed
+	}
 	h.reported[m.From] = max(h.reported[m.From], m.Committed)
 	h.noteLeaving(m, own.Committed.Index)
 	if h.Heard(m.From) {

@@ -197,7 +197,7 @@ func TestSnapshot_ThatContradictsCommittedEntriesEndsTheLogOnceReleased(t *testi
 func TestCommitAdvanced_EndsTheWishToLeaveOfAContradictedLogOnly(t *testing.T) {
 	for restored, leaving := range map[string]bool{"": false, "it has lost entries": true} {
 		h, m := started(restored), &frame{To: 2}
-		h.Replaced()
+		h.Replaced(2)
 		h.CommitAdvanced()
 		h.Describe(m, logOf(11), true)
 		assert.Equal(t, leaving, m.Leaving, restored)
@@ -229,7 +229,7 @@ func TestDescribe_AFollowerReportsItsCommitOnlyToMembersThatItHasHeard(t *testin
 
 func TestDescribe_AContradictedLogAsksToLeave(t *testing.T) {
 	h, m := started(""), &frame{To: 2}
-	h.Replaced()
+	h.Replaced(2)
 	h.Describe(m, logOf(10), true)
 	assert.True(t, m.Leaving)
 }

@@ -48,6 +48,9 @@ func (h *History) Follow(m *messages.RaftMessages, own logconf.Own, now time.Tim
 		// The leader must have confirmed all that was committed here at the start. Otherwise this log may have
 		// committed entries that the leader lacks, and those must be kept (see CompareEntries).
 		return Verdict{Action: GiveUp, Reason: h.restored}
+	case h.Rival(m.From) && !m.Spare:
+		// Its heartbeats would keep this node from electing a leader that has the entries committed here.
+		return Verdict{Action: AskToLeave}
 	// m.Confirmed is the index up to which this node has acknowledged entries to this leader. Unless that is beyond the
 	// end of this log, Raft can send the missing entries by itself.
 	case h.loss == "" || m.Confirmed <= own.Last:

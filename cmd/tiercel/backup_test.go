@@ -28,6 +28,7 @@ func TestBackup_CommandsReportTheirOutcome(t *testing.T) {
 	expect("create --to ~/t --limit fast", cli.ExitUsage, "--limit")
 	expect("create --to ~/t --prefix=", cli.ExitUsage, "--prefix is empty")
 	expect("verify --from ~/t --read-data 101%", cli.ExitUsage, "from 0% to 100%")
+	expect("prune --from ~/t --keep-within 6m", cli.ExitUsage, "minutes or months")
 	expect("prune --from ~/t", cli.ExitUsage, "say what to keep")
 	expect("restore --from ~/t --into /e", cli.ExitUsage, "--into needs --prefix")
 	expect("verify --from ~/t", cli.ExitFailed, "has no backup")

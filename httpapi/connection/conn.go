@@ -50,8 +50,9 @@ type Conn struct {
 	once        sync.Once
 	closeErr    error
 
-	uploading atomic.Bool // the handler needs a body from the socket, and has not returned
-	hungUpAt  time.Time   // when cancelAbandoned first saw the connection closed
+	uploading atomic.Bool  // the handler needs a body from the socket, and has not returned
+	hungUpAt  time.Time    // when cancelAbandoned first saw the connection closed
+	began     atomic.Int64 // of the current request, in nanoseconds since processStart
 
 	downloading atomic.Bool // the current response has reached downloadBytes
 	tracked     atomic.Bool // by the Pacer
@@ -114,8 +115,9 @@ func (c *Conn) EndBody() {
 	}
 }
 
-// BeginResponse starts the measure of what is written.
-func (c *Conn) BeginResponse() {
+// BeginRequest records when the handler of a request has begun, and starts the measure of what is written.
+func (c *Conn) BeginRequest(now time.Time) {
+	c.began.Store(int64(now.Sub(processStart)))
 	c.out.waited = 0
 	c.out.bytes = 0
 	c.downloading.Store(false)

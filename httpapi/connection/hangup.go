@@ -1,9 +1,12 @@
 package connection
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
+)
 
-// hangUpGrace is how long an upload continues after its client has closed the connection. A client that has closed
-// only its sending side looks the same, and may still wait for the response.
+// hangUpGrace is how long an upload or a change continues after its client has closed the connection. A client
+// that has closed only its sending side looks the same, and may still wait for the response.
 const hangUpGrace = 2 * time.Second
 
 // cancelAbandoned cancels an upload whose client has left. An upload that waits for the network does not read, so it
@@ -16,4 +19,45 @@ func (c *Conn) cancelAbandoned(now time.Time) {
 	case now.Sub(c.hungUpAt) >= hangUpGrace:
 		c.Session.Close()
 	}
+}
+
+// Left implements env.Client for the current request. It makes a system call only if the request may be older than
+// hangUpGrace.
+func (c *Conn) Left() bool {
+	now := time.Since(processStart)
+	began := time.Duration(c.began.Load())
+	mayBeOld := now-began >= hangUpGrace || c.owner.pauses.precede(began, now, c.owner.limits.RecheckInterval)
+	return mayBeOld && hungUp(c.Conn)
+}
+
+// processStart is the origin of the monotonic times in this file.
+var processStart = time.Now()
+
+// pauses notices when the process has not run, for example under SIGSTOP or while it was swapped out. The age of a
+// request that has waited in its socket meanwhile is not known.
+type pauses struct {
+	ran     atomic.Int64 // the last call of note; 0: none
+	resumed atomic.Int64 // the last one that came too late; 0: none
+}
+
+// note records that the process runs. It is called once in each interval.
+func (p *pauses) note(now, interval time.Duration) {
+	if p.overdue(now, interval) {
+		p.resumed.Store(int64(now))
+	}
+	p.ran.Store(int64(now))
+}
+
+func (p *pauses) overdue(now, interval time.Duration) bool {
+	ran := time.Duration(p.ran.Load())
+	return ran != 0 && now-ran >= interval+hangUpGrace/2
+}
+
+// precede reports whether a request may have arrived during a pause. After one, a request can run before note does.
+func (p *pauses) precede(began, now, interval time.Duration) bool {
+	if p.overdue(now, interval) {
+		return true
+	}
+	resumed := time.Duration(p.resumed.Load())
+	return resumed != 0 && began < resumed+hangUpGrace
 }

@@ -32,6 +32,7 @@ type Listener struct {
 	done     chan struct{}
 	closing  sync.Once
 	closeErr error
+	pauses   pauses
 
 	mu      sync.Mutex
 	open    connSet
@@ -310,6 +311,7 @@ func Of(c net.Conn) *Conn {
 
 // Recheck stops abandoned uploads and requests with invalid credentials. Calls must not overlap.
 func (l *Listener) Recheck(now time.Time) {
+	l.pauses.note(now.Sub(processStart), l.limits.RecheckInterval)
 	for _, c := range l.conns() {
 		// A panic ends only its connection. Failing the task would delay the checks of all others by its backoff.
 		if p := env.Catch(func() { l.recheck(c, now) }); p != nil {

@@ -97,7 +97,7 @@ func TestPacer_CountsADownloadAndLiftsItsLimitAtTheNextResponse(t *testing.T) {
 	var egress pace.Egress
 	d.sample(&egress)
 	assert.Equal(t, 1<<20, limit())
-	d.conn.BeginResponse()
+	d.conn.BeginRequest(time.Now())
 	d.sample(&egress)
 	assert.Equal(t, unlimited, limit())
 	assert.Equal(t, 1, egress.Downloads)

@@ -144,7 +144,7 @@ func (s *Env) begin(ctx *fasthttp.RequestCtx, rt *Route) *Call {
 	c.Headers.Reset()
 	c.RequestID = s.AppendRequestID(c.idBuf[:0])
 	if c.conn = connection.Of(ctx.Conn()); c.conn != nil {
-		c.conn.BeginResponse()
+		c.conn.BeginRequest(c.Start)
 		c.conn.Linger.Store(false)
 		c.conn.Meter.Begin(s.counterOf(rt))
 		c.session = &c.conn.Session

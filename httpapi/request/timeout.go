@@ -51,7 +51,7 @@ func (t *SharedTimeout) after(base context.Context, now time.Time, d time.Durati
 // SharedContext is Call.Within for frequent requests that leave no work behind which must be cancelled. All users of
 // one SharedTimeout pass the same d. A revocation does not end it; it ends the request's body and its connection.
 func (c *Call) SharedContext(t *SharedTimeout, d time.Duration) context.Context {
-	return c.ReadIndex().Attach(c.own(t.ForRequest(c.Env, c.WithSpan(c.Env.Base), c.Start, d)))
+	return c.withClient(c.ReadIndex().Attach(c.own(t.ForRequest(c.Env, c.WithSpan(c.Env.Base), c.Start, d))))
 }
 
 // ReadIndex returns the scope in which the request's lookups share a read index. All contexts of the call have it.

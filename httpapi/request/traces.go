@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"tiercel/httpapi/render"
+	"tiercel/internal/env"
 	"tiercel/internal/traces"
 )
 
@@ -60,9 +61,17 @@ func (c *Call) BaseContext() context.Context {
 		if c.conn != nil {
 			base = c.session.Context(base)
 		}
-		c.base = c.ReadIndex().Attach(base)
+		c.base = c.withClient(c.ReadIndex().Attach(base))
 	}
 	return c.withTracker(c.withAuthor(c.WithSpan(c.withPrincipal(c.base))))
+}
+
+// withClient makes the gateway drop the changes of a write request once its client has left.
+func (c *Call) withClient(ctx context.Context) context.Context {
+	if c.conn == nil || c.HTTP.IsGet() || c.HTTP.IsHead() {
+		return ctx
+	}
+	return env.WithClient(ctx, c.conn)
 }
 
 // WithSpan adds the request's span to ctx, if it has one.

@@ -31,6 +31,7 @@ type content struct {
 	md5, hash hash.Hash // hash is that of sent.algorithm, or nil
 	extra     hash.Hash // of checksum.Default, or nil
 	crc       *uint32   // the CRC-32C that the client has sent, if the store compares it in place of hash
+	sha256    []byte    // that the source of a copy has, or nil
 	read      int64
 	err       error // that ended it, io.EOF included
 }
@@ -221,7 +222,7 @@ func (c *content) verify() error {
 
 // late returns the digests of a body that was read.
 func (c *content) late() model.Digests {
-	d := model.Digests{MD5: c.md5.Sum(nil)}
+	d := model.Digests{MD5: c.md5.Sum(nil), SHA256: c.sha256}
 	d.ChecksumAlgorithm = string(c.sent.algorithm)
 	if c.hash != nil {
 		d.Checksum = checksum.Encode(c.hash)

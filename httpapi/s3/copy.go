@@ -308,6 +308,9 @@ func (c *objectCopy) copyContent(
 		put.CopyOf = nil
 	}
 	hashed := &content{body: body, size: put.Size}
+	if !customerKey {
+		hashed.sha256 = source.SHA256() // by which releases and the mirror recognize the content
+	}
 	hashed.begin(algorithm)
 	return c.putContent(hashed, put)
 }

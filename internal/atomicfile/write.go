@@ -73,10 +73,10 @@ func keepOwner(f *os.File, replaced string) error {
 		}
 	}
 	err = f.Chown(old.User, old.Group)
-	// Only root can give a file away. A failure is harmless if this user owns the old file and its group cannot read
-	// it: then only the group changes, and no reader loses access.
-	groupCanRead := info.Mode()&0o040 != 0
-	if err != nil && (old.User != os.Geteuid() || groupCanRead) {
+	// Only root can give a file away. A failure is harmless if this user owns the old file and nobody reads it through
+	// its group: then only the group changes, and no reader loses access.
+	needsGroup := info.Mode()&0o044 == 0o040
+	if err != nil && (old.User != os.Geteuid() || needsGroup) {
 		return fmt.Errorf("it would lose its owner or group; edit it as root: %w", err)
 	}
 	return nil

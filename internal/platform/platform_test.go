@@ -30,3 +30,14 @@ func TestLock_ExcludesOtherLocksUntilCloseButNoReads(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, locked)
 }
+
+func TestCheckRootMayWrite_NamesTheOwner(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "node.yaml")
+	require.NoError(t, CheckRootMayWrite(name))
+	require.NoError(t, os.WriteFile(name, nil, 0o600))
+	require.NoError(t, CheckRootMayWrite(name))
+	if os.Geteuid() != 0 || os.Chown(name, 54321, 54321) != nil {
+		t.Skip("needs root")
+	}
+	require.ErrorContains(t, CheckRootMayWrite(name), "sudo -u '#54321'")
+}

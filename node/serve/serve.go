@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"path/filepath"
 	goruntime "runtime"
 	"sync/atomic"
 	"time"
@@ -32,6 +33,7 @@ import (
 	"tiercel/internal/data/recovery"
 	"tiercel/internal/data/webhooks"
 	"tiercel/internal/env"
+	"tiercel/internal/platform"
 	"tiercel/internal/services"
 	"tiercel/internal/trust/certs"
 	"tiercel/internal/trust/identity"
@@ -256,6 +258,9 @@ func (s *serving) open(ctx context.Context) error {
 	if err := s.awaitNetwork(ctx); err != nil {
 		return err
 	}
+	if err := platform.CheckRootMayWrite(filepath.Join(s.cfg.DataDir, "node.yaml")); err != nil {
+		return model.Errorf(model.CodePermissionDenied, "open data directory", "%w", err)
+	}
 	dataFS, err := vfs.NewDirFS(s.cfg.DataDir)
 	if err != nil {
 		return err
@@ -405,6 +410,7 @@ func (s *serving) actorOptions() actors.Options {
 	opt.Mover = s.mover().Job
 	opt.StartCall = s.services.Start
 	opt.Announced = s.announced
+	opt.Left = s.node.Edge().Left
 	opt.HeldKeys = s.secrets.keys.Held
 	opt.TokenFile = s.tokenFile
 	opt.Notices = s.reportedWarnings

@@ -48,7 +48,7 @@ func TestDataDir_IsLaidOutAsTheContractSays(t *testing.T) {
 		names, err := fsys.List(".")
 		require.NoError(t, err)
 		assert.Equal(t, []string{
-			"LOCK", "VERSION", "log/", "node.yaml", "quarantine/", "snapshots/", "tmp/", "volumes/",
+			"LOCK", "VERSION", "log/", "node.spare.yaml", "node.yaml", "quarantine/", "snapshots/", "tmp/", "volumes/",
 		}, names)
 		names, err = fsys.List("volumes")
 		require.NoError(t, err)
@@ -301,4 +301,22 @@ func TestDataDir_ASnapshotThatAKilledProcessHadNamedIsDurableAfterTheNextStart(t
 		_, err = snapshot.Verify(fsys.Crash(storetest.Rand(seed), true), 1)
 		assert.NoError(t, err, "and so it must stay, seed %d", seed)
 	}
+}
+
+func TestOpen_AcceptsTheSpareInPlaceOfADamagedNodeFile(t *testing.T) {
+	fsys := vfs.NewMemFS(1)
+	d, err := Open(fsys, strings.NewReader(someRandom), false)
+	require.NoError(t, err)
+	require.NoError(t, d.RaiseEpoch(model.Epoch{Generation: 1, Term: 7}))
+	before := d.Identity()
+	require.NoError(t, d.Close())
+	storetest.CutFile(t, fsys, "node.yaml", 30)
+	_, err = Open(fsys, strings.NewReader(someRandom), false)
+	require.ErrorContains(t, err, "copy node.spare.yaml to node.yaml")
+
+	require.NoError(t, fsys.Rename("node.spare.yaml", "node.yaml"))
+	d, err = Open(fsys, strings.NewReader(someRandom), false)
+	require.NoError(t, err)
+	before.Incarnation++
+	require.Equal(t, before, d.Identity())
 }

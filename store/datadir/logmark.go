@@ -18,41 +18,33 @@ import (
 // log's fsync and is not synced itself: after a power loss it may be behind the log, but never ahead. The other
 // disks of the node get a copy about once a second.
 //
-// The commit mark is the index of the newest committed entry that a member of the log has, with any number of voters.
-// It is only on the node's disks, which get it about once a second. If the data directories of most voters are rolled
-// back and their disks are not, nothing else shows that the volumes are newer than the catalog.
-//
-// Layout of both: Raft id (8 bytes), index (8), crc32c (4), little-endian.
-const (
-	logMarkFile    = files.VolumesDir + "/log-mark"
-	commitMarkFile = files.VolumesDir + "/commit-mark"
-	logMarkBytes   = 20
-)
+// Layout: Raft id (8 bytes), index (8), crc32c (4), little-endian.
+const logMarkFile = files.VolumesDir + "/log-mark"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // LogMark says that the log with a Raft id is durable up to an index. The zero value says nothing.
 type LogMark struct{ RaftID, Index uint64 }
 
-func (m LogMark) writeTo(f vfs.File) error {
-	data := binary.LittleEndian.AppendUint64(make([]byte, 0, logMarkBytes), m.RaftID)
-	data = binary.LittleEndian.AppendUint64(data, m.Index)
+// writeMark writes numbers and their checksum.
+func writeMark(f vfs.File, numbers ...uint64) error {
+	data := make([]byte, 0, 8*len(numbers)+crc32.Size)
+	for _, n := range numbers {
+		data = binary.LittleEndian.AppendUint64(data, n)
+	}
 	_, err := f.WriteAt(binary.LittleEndian.AppendUint32(data, crc32.Checksum(data, castagnoli)), 0)
 	return err
 }
 
 // CopyTo writes the mark to a disk or a data directory, without a sync.
-func (m LogMark) CopyTo(fsys vfs.FS) error { return m.copyTo(fsys, logMarkFile) }
+func (m LogMark) CopyTo(fsys vfs.FS) error { return copyMark(fsys, logMarkFile, m.RaftID, m.Index) }
 
-// CopyCommitTo is CopyTo for a commit mark.
-func (m LogMark) CopyCommitTo(fsys vfs.FS) error { return m.copyTo(fsys, commitMarkFile) }
-
-func (m LogMark) copyTo(fsys vfs.FS, name string) error {
+func copyMark(fsys vfs.FS, name string, numbers ...uint64) error {
 	f, err := openMark(fsys, name)
 	if err != nil {
 		return err
 	}
-	return errors.Join(m.writeTo(f), f.Close())
+	return errors.Join(writeMark(f, numbers...), f.Close())
 }
 
 func openMark(fsys vfs.FS, name string) (vfs.File, error) {
@@ -70,7 +62,7 @@ type logMark struct {
 	// newest is read by the actors of other disks, which must not wait for this one.
 	newest atomic.Pointer[LogMark]
 	// commit is the commit mark, which has no file here.
-	commit atomic.Pointer[LogMark]
+	commit atomic.Pointer[CommitMark]
 }
 
 // MarkLog records that the log is durable up to index. After an error the mark keeps a lower index, which is safe.
@@ -88,25 +80,12 @@ func (d *Dir) MarkLog(raftID, index uint64) error {
 		}
 		m.file = f
 	}
-	return mark.writeTo(m.file)
+	return writeMark(m.file, raftID, index)
 }
 
 // LogMark returns the argument of the last MarkLog. It does not block.
 func (d *Dir) LogMark() LogMark {
 	if mark := d.mark.newest.Load(); mark != nil {
-		return *mark
-	}
-	return LogMark{}
-}
-
-// MarkCommit sets the commit mark that the disks copy. It does not block.
-func (d *Dir) MarkCommit(raftID, index uint64) {
-	d.mark.commit.Store(&LogMark{RaftID: raftID, Index: index})
-}
-
-// CommitMark returns the argument of the last MarkCommit. It does not block.
-func (d *Dir) CommitMark() LogMark {
-	if mark := d.mark.commit.Load(); mark != nil {
 		return *mark
 	}
 	return LogMark{}
@@ -122,20 +101,28 @@ func (m *logMark) close() {
 }
 
 // ReadLogMark returns the marked index, or 0 if the mark is missing, damaged, or of a log under another Raft id.
-func ReadLogMark(fsys vfs.FS, node NodeFile) uint64 { return readMark(fsys, logMarkFile, node) }
-
-// ReadCommitMark is ReadLogMark for the commit mark.
-func ReadCommitMark(fsys vfs.FS, node NodeFile) uint64 { return readMark(fsys, commitMarkFile, node) }
-
-func readMark(fsys vfs.FS, name string, node NodeFile) uint64 {
-	data, err := vfs.ReadFile(fsys, name, logMarkBytes)
-	// The mark is not synced, so a power loss may leave it damaged. The mark of another Raft id belongs to a log that
-	// the node has given up, and says nothing about the current one.
-	if err != nil || len(data) != logMarkBytes || binary.LittleEndian.Uint64(data) != node.RaftID ||
-		binary.LittleEndian.Uint32(data[16:]) != crc32.Checksum(data[:16], castagnoli) {
+func ReadLogMark(fsys vfs.FS, node NodeFile) uint64 {
+	var m LogMark
+	readMark(fsys, logMarkFile, &m.RaftID, &m.Index)
+	// The mark of another Raft id belongs to a log that the node has given up, and says nothing about the current one.
+	if m.RaftID != node.RaftID {
 		return 0
 	}
-	return binary.LittleEndian.Uint64(data[8:])
+	return m.Index
+}
+
+// readMark reads what writeMark has written. It leaves the numbers unchanged if the file is missing or damaged, which
+// it may be after a power loss.
+func readMark(fsys vfs.FS, name string, numbers ...*uint64) {
+	end := 8 * len(numbers)
+	data, err := vfs.ReadFile(fsys, name, int64(end+crc32.Size))
+	if err != nil || len(data) != end+crc32.Size ||
+		binary.LittleEndian.Uint32(data[end:]) != crc32.Checksum(data[:end], castagnoli) {
+		return
+	}
+	for i, n := range numbers {
+		*n = binary.LittleEndian.Uint64(data[8*i:])
+	}
 }
 
 // RefuseShortLog returns a corrupt error if a log without other members ends before its mark.

@@ -17,6 +17,7 @@ import (
 
 const (
 	nodeFile      = "node.yaml"
+	spareNodeFile = "node.spare.yaml" // a copy of nodeFile, for operators
 	maxNodeFile   = 256 << 10
 	maxRaftID     = math.MaxUint64 >> 1 // Raft reserves the highest ids
 	nodeFileTitle = "# Who this node is. Written by tiercel; the checksum covers every field.\n"
@@ -171,6 +172,10 @@ func newIdentity(random io.Reader, joins bool, former []DiskFile) (NodeFile, err
 	return n, err
 }
 
+// restoreNodeFile is left to an operator, because the spare can be outdated: it is not synced, and release 0.1.0 does
+// not update it.
+const restoreNodeFile = "copy " + spareNodeFile + " to node.yaml, or restore it from a backup"
+
 // readNode reads node.yaml, or draws an identity for a directory without data. It writes nothing.
 func (d *Dir) readNode(random io.Reader, joins bool, former []DiskFile) error {
 	const op = "open data directory"
@@ -183,19 +188,21 @@ func (d *Dir) readNode(random io.Reader, joins bool, former []DiskFile) error {
 		}
 		if held != "" {
 			return model.Errorf(model.CodeCorrupt, op,
-				"node.yaml is missing but %s is there; restore node.yaml from a backup (without it this would be "+
-					"another node)", held)
+				"node.yaml is missing but %s is there, so this is not a new node; %s", held, restoreNodeFile)
 		}
 		d.node, err = newIdentity(random, joins, former)
 		return err
 	case errors.Is(err, vfs.ErrTooLong):
 		return model.Errorf(model.CodeCorrupt, op,
-			"node.yaml is damaged: it has more than %d bytes; restore it from a backup", maxNodeFile)
+			"node.yaml is damaged: it has more than %d bytes; %s", maxNodeFile, restoreNodeFile)
+	case errors.Is(err, fs.ErrPermission):
+		return files.Unavailable(err, op,
+			"node.yaml cannot be read: permission denied; the data directory and the disks must belong to this user")
 	case err != nil:
 		return files.Unavailable(err, op, "node.yaml cannot be read")
 	default:
 		if d.node, err = decodeNodeFile(data); err != nil {
-			return model.Errorf(model.CodeCorrupt, op, "node.yaml is damaged; restore it from a backup: %w", err)
+			return model.Errorf(model.CodeCorrupt, op, "node.yaml is damaged; %s: %w", restoreNodeFile, err)
 		}
 	}
 	return nil
@@ -254,9 +261,22 @@ func (d *Dir) saveNode(n NodeFile) error {
 			break
 		}
 	}
+	if err == nil {
+		d.saveSpare(data)
+	}
 	if left := d.ballastBytes(); left < held { // the old file has freed the space, and the next write needs it
 		_, free, _ := d.FS.Usage()
 		_ = d.resizeBallast(min(held, left+free)) // KeepBallast tries again
 	}
 	return err
+}
+
+// saveSpare ignores errors, and does not sync: an election waits for saveNode. The old spare is removed first, so that
+// a failure leaves none that is outdated.
+func (d *Dir) saveSpare(data []byte) {
+	_ = d.FS.Remove(spareNodeFile)
+	if f, err := d.FS.Create(spareNodeFile); err == nil {
+		_, _ = f.WriteAt(data, 0)
+		_ = f.Close()
+	}
 }

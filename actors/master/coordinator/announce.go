@@ -35,6 +35,9 @@ func (c *Coordinator) updateReady(ctx *runtime.Context) {
 	case allFull:
 		reason = c.withPins("every disk is full " + c.FullUpTo() +
 			", but reads and deletes still work; delete files or add space")
+	case ready && c.metadata.full:
+		reason = "the data directories of the voters have no room for metadata, but reads and deletes still work; " +
+			"free space on their file systems, or delete files"
 	case ready && reason == "":
 		reason = c.whyWritesFail()
 	}
@@ -167,7 +170,7 @@ func (c *Coordinator) announcement(ctx *runtime.Context, rosterAfter uint64, max
 		Node: string(ctx.Runtime().Node()), EpochGeneration: c.Cluster.GetGeneration(), EpochTerm: c.cfg.Term,
 		Ready: c.ready, Reason: c.reason, Cluster: c.Cluster, Address: ctx.Runtime().Address(),
 		Incarnation: ctx.Runtime().Incarnation(), Space: c.space, Network: c.networkStatus,
-		Capacity: c.capacity(ctx), Roster: c.roster.Newest(),
+		Capacity: c.capacity(ctx), Roster: c.roster.Newest(), MasterMs: c.masterMs(ctx),
 	}
 	m.Silent, m.SilentWorkers = c.silentWorkers(ctx.Now())
 	// Faults has the nodes, disks and voters that do not work now. Unlike Silent, it includes the nodes that have not

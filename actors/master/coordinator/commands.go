@@ -42,8 +42,8 @@ func (p *pending) paced(o *messages.CommitOutcome) bool {
 
 // onCommit passes the admissible commands to the log, numbered by the coordinator.
 func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
-	if len(c.proposals)+len(m.Commands) > maxProposals {
-		reply := &messages.CommitReply{Header: messages.ReplyHeader(m.Header)}
+	if len(c.proposals)+len(m.Commands) > maxProposals || c.delayed(ctx, m) {
+		reply := &messages.CommitReply{Header: messages.ReplyHeader(m.Header), MasterMs: c.masterMs(ctx)}
 		for _, cmd := range m.Commands {
 			reply.Outcomes = append(reply.Outcomes, &messages.CommitOutcome{Proposal: cmd.Proposal, Dropped: true})
 		}
@@ -108,6 +108,22 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 	if len(batch) > 0 {
 		appendToLog(ctx, batch...)
 	}
+}
+
+// maxCommitAge is how long a Commit may have been on its way. It is below the time after which the clients give up an
+// attempt and try another node.
+const maxCommitAge = 4 * time.Second
+
+// masterMs returns the time that gateways echo in Commit.HeardMs, so that no two clocks are compared.
+func (c *Coordinator) masterMs(ctx *runtime.Context) int64 {
+	return 1 + ctx.Now().Sub(c.startedAt).Milliseconds()
+}
+
+// delayed reports whether a Commit may have waited in a socket, for example during a partition. Its clients may have
+// repeated their requests elsewhere and written again since. Its gateway sends again what is still wanted.
+func (c *Coordinator) delayed(ctx *runtime.Context, m *messages.Commit) bool {
+	age := c.masterMs(ctx) - m.HeardMs // negative: the time is that of an earlier coordinator
+	return m.HeardMs != 0 && (age < 0 || age > maxCommitAge.Milliseconds())
 }
 
 // sentByMaster reports whether the current message comes from an actor of the master. Those are on this node, and

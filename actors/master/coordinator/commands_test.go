@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -55,4 +56,36 @@ func TestCoordinator_RejectsABadCommandAndLogsTheRestOfItsBatch(t *testing.T) {
 	assert.Equal(t, "/first", r.Logged[0].GetDeleteFile().GetPath())
 	assert.Equal(t, "/last", r.Logged[1].GetDeleteFile().GetPath())
 	assert.NotEqual(t, r.Logged[0].Proposal, r.Logged[1].Proposal)
+}
+
+func TestCoordinator_DropsACommitThatHasWaitedInASocket(t *testing.T) {
+	r := newRig(t, 1)
+	r.Start("m", messages.CoordinatorPath, func() runtime.Actor { return New(r.cfg) })
+	var reply *messages.CommitReply
+	r.Spawn("m", messages.GatewayPath, func(ctx *runtime.Context, msg any) {
+		switch m := msg.(type) {
+		case *messages.Commit:
+			ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), m)
+		case *messages.CommitReply:
+			reply = m
+		}
+	})
+	logged := func(heardMs int64) bool {
+		r.Logged = nil
+		host := r.World.Node("m").Runtime().(runtime.Host)
+		host.System().Root.Send(host.Local(messages.GatewayPath), &messages.Commit{
+			Header: &messages.Header{}, HeardMs: heardMs, Commands: []*messages.Command{
+				{Proposal: 1, Kind: &messages.Command_DeleteFile{DeleteFile: &messages.DeleteFile{Path: "/a"}}},
+			},
+		})
+		r.World.Run(10 * time.Millisecond)
+		return slices.ContainsFunc(r.Logged, func(c *messages.Command) bool { return c.GetDeleteFile() != nil })
+	}
+	r.World.Run(maxCommitAge + time.Second)
+
+	require.False(t, logged(1))
+	require.True(t, reply.Outcomes[0].Dropped)
+	assert.True(t, logged(reply.MasterMs), "the repetition")
+	assert.False(t, logged(time.Hour.Milliseconds()), "sent to an earlier coordinator")
+	assert.True(t, logged(0), "a gateway of release 0.1.0")
 }

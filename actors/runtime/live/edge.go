@@ -14,6 +14,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/spans"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -45,6 +46,7 @@ type edgeShard struct {
 
 // pendingAsk is one pending Ask. Only the goroutine that removes it from its shard may send on answer.
 type pendingAsk struct {
+	ctx    context.Context // of the caller
 	answer chan answer
 	timer  *time.Timer
 	budget time.Duration // 0: none
@@ -107,6 +109,7 @@ func (e *Edge) AskOwned(
 		spans.Mark(ctx, header)
 	}
 	q := e.idle.Get().(*pendingAsk)
+	q.ctx = ctx
 	local := to.GetAddress() == e.pid.Address
 	var overdue <-chan time.Time
 	if q.budget = time.Duration(header.BudgetMs) * time.Millisecond; q.budget > 0 {
@@ -148,7 +151,23 @@ func newPendingAsk() any {
 
 func (e *Edge) recycle(q *pendingAsk) {
 	q.timer.Stop()
+	q.ctx = nil
 	e.idle.Put(q)
+}
+
+// Left reports whether a request came from this edge, and its Ask has ended or works for a client that has left.
+func (e *Edge) Left(sender *actor.PID, id uint64) bool {
+	if sender == nil || !sender.Equal(e.pid) {
+		return false
+	}
+	var ctx context.Context
+	shard := &e.shards[id%edgeShards]
+	shard.mu.Lock()
+	if q := shard.pending[id]; q != nil {
+		ctx = q.ctx
+	}
+	shard.mu.Unlock()
+	return ctx == nil || env.ClientLeft(ctx)
 }
 
 // outbox holds the questions that are about to be sent.

@@ -28,6 +28,26 @@ class Files(unittest.TestCase):
         self.assertEqual((info.meta, info.content_type, info.etag), ({"author": "Zoë"}, "text/plain", receipt.etag))
         self.assertEqual(self.c.receipt("/files/Grüße 1%.txt").version, receipt.version)
 
+    @unittest.skipUnless(os.path.exists("/proc/version"), "needs Linux")
+    def test_sources_with_a_misleading_length_are_stored_whole(self) -> None:
+        self.c.put("/files/proc", pathlib.Path("/proc/sys/kernel/ostype"))
+        self.assertEqual(self.c.get("/files/proc"), b"Linux\n")
+        self.c.put("/files/wide", iter([memoryview(b"12345678").cast("I")]))
+        self.assertEqual(self.c.get("/files/wide"), b"12345678")
+
+    @unittest.skipUnless(hasattr(os, "mkfifo"), "needs Unix")
+    def test_a_download_keeps_the_mode_of_a_file_and_writes_into_a_pipe(self) -> None:
+        self.c.put("/files/kept", b"new")
+        with tempfile.TemporaryDirectory() as directory:
+            private, pipe = pathlib.Path(directory, "private"), pathlib.Path(directory, "pipe")
+            private.touch(0o600)
+            self.c.download("/files/kept", private)
+            self.assertEqual((private.read_bytes(), private.stat().st_mode & 0o777), (b"new", 0o600))
+            os.mkfifo(pipe)
+            with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
+                self.c.download("/files/kept", pipe)
+                self.assertEqual(reader.read(), b"new")
+
     def test_every_kind_of_source_is_stored_whole(self) -> None:
         data = os.urandom(3_000_001)
         with tempfile.NamedTemporaryFile() as file:

@@ -33,6 +33,9 @@ def extent(file: Any) -> Tuple[int, Optional[int]]:
         start = file.tell()
         length = file.seek(0, os.SEEK_END) - start
         file.seek(start)
+        if length == 0 and file.read(1):  # the files of /proc state no length
+            file.seek(start)
+            return 0, None
     except (AttributeError, OSError, ValueError):
         return 0, None
     return start, length
@@ -68,6 +71,8 @@ def streamed(data: Any) -> Tuple[Body, Checksum]:
 def _counted(pieces: Iterable[Any], checksum: Checksum) -> Iterator[Any]:
     try:
         for piece in pieces:
+            if not isinstance(piece, bytes):
+                piece = memoryview(piece).cast("B")  # the length of an array is not that of its bytes
             checksum.update(piece)
             yield piece
     except OSError as e:

@@ -17,6 +17,7 @@ from typing import Any, BinaryIO, Dict, Optional, Union
 from ._calls import Calls
 from ._crc32c import Checksum
 from ._reading import Reading
+from ._root import copy_mode
 from .errors import Corrupt, InvalidArgument, PreconditionFailed
 from .types import FileInfo
 
@@ -96,6 +97,8 @@ def to_file(
     part = f"{place}.{uuid.uuid4().hex[:8]}.part"
     try:
         with open(part, "xb") as file:
+            with contextlib.suppress(OSError):
+                copy_mode(os.stat(place), file)
             info = _copy(calls, path, target, file, release, sha256)
         os.replace(part, place)
     except BaseException:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import stat
 import tempfile
 import unicodedata
 from pathlib import Path
@@ -19,6 +20,21 @@ _DIRECTORY = getattr(os, "O_PATH", os.O_RDONLY) | getattr(os, "O_DIRECTORY", 0) 
 Place = Tuple[str, Optional[int]]  # a name, and the dir_fd to which it is relative
 
 
+def is_special(path: Any) -> bool:
+    """Reports whether a path leads to a device, a pipe or a socket, which a download writes to and does not replace."""
+    try:
+        mode = os.stat(path).st_mode
+    except OSError:
+        return False
+    return not (stat.S_ISREG(mode) or stat.S_ISDIR(mode))
+
+
+def copy_mode(replaced: os.stat_result, file: Any) -> None:
+    """Gives an open file the permissions of the regular file that it is to replace."""
+    if stat.S_ISREG(replaced.st_mode) and hasattr(os, "fchmod"):
+        os.fchmod(file.fileno(), replaced.st_mode & 0o777)
+
+
 class Paths:
     """Changes files at absolute paths that the user has named, so it follows links to directories."""
 
@@ -29,6 +45,13 @@ class Paths:
         """Opens a file, after creating its directory."""
         with self._place(name, create=True) as (last, at):
             return open(last, mode, opener=lambda path, flags: os.open(path, flags | _NO_FOLLOW, 0o666, dir_fd=at))
+
+    def create_part(self, part: str, target: str) -> Any:
+        """Creates the file that is to replace a target, with the permissions of that target if it is a file."""
+        file = self.open(part, "xb")
+        with contextlib.suppress(OSError), self._place(target) as (last, at):
+            copy_mode(os.stat(last, dir_fd=at, follow_symlinks=False), file)
+        return file
 
     def makedirs(self, name: str) -> None:
         with self._place(os.path.join(name, "any"), create=True):

@@ -55,7 +55,9 @@ class ArrayFile:
     def __getitem__(self, key: Any) -> Any:
         import numpy as np
 
-        first, rest = (key[0], key[1:]) if isinstance(key, tuple) and key else (key, ())
+        if isinstance(key, tuple) and not key:  # all rows, as in numpy and h5py
+            return self[:]
+        first, rest = (key[0], key[1:]) if isinstance(key, tuple) else (key, ())
         if first is Ellipsis:
             return self[:][key]
         if isinstance(first, slice):

@@ -26,6 +26,7 @@ from ._calls import Calls, Settings
 from ._crc32c import Checksum
 from ._http import parse_servers
 from ._manifest import Manifests
+from ._root import is_special
 from .arrays import ArrayFile
 from .errors import Corrupt, InvalidArgument, NotFound, error_of
 from .feeds import Feeds
@@ -277,8 +278,11 @@ class Client(Releases, Feeds):
         """Writes a file to the local path or binary file `to`.
 
         A broken connection is resumed where it broke, the checksum is compared, and a local path appears only when it
-        is complete.
+        is complete. It keeps the permissions of a file that it replaces. A device or a pipe is written to.
         """
+        if isinstance(to, (str, os.PathLike)) and is_special(to):
+            with open(to, "wb") as file:
+                return self.download(path, file, release=release)
         with self._expecting(path, release) as sha256:
             if sha256 and not isinstance(to, (str, os.PathLike)):
                 return _download.spooled(self._calls, path, _file(path), to, release, sha256)

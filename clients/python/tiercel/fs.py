@@ -25,7 +25,7 @@ from ._fs_local import Sources, check_sources
 from ._fs_paths import Pair, goes_inside, is_list, pairs, relative_to, select
 from ._fs_release import Pins
 from ._fs_tree import MARKER, Tree, VerifiedTree
-from ._root import Paths, Root, check_spellings, ignores_case
+from ._root import Paths, Root, check_spellings, ignores_case, is_special
 from .aio import AsyncFile
 from .client import Client
 from .errors import Conflict, InvalidArgument, NotFound, PermissionDenied, TooLarge
@@ -209,8 +209,12 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
             if p.is_directory:
                 return local.makedirs(p.target)
             name, part = tree.info(p.source)["name"], os.path.join(os.path.dirname(p.target), f".{uuid.uuid4()}.part")
+            if not isinstance(local, Root) and is_special(p.target):
+                with fs._view(name) as view:
+                    fs.client.download(view.real(name), p.target, release=view.release)
+                return
             parts[part] = p.target
-            with fs._view(name) as view, local.open(part, "xb") as file:
+            with fs._view(name) as view, local.create_part(part, p.target) as file:
                 fs.client._download_part(view.real(name), file, view.release)
             if not tree.pinned(p.source)[1]:
                 local.replace(part, p.target)

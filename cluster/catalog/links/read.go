@@ -8,11 +8,13 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/license"
 	"tiercel/cluster/link"
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -60,6 +62,7 @@ func (c *State) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64
 	if l.datesInDoubt(now) {
 		site.SentUntilUnixMs = 0
 	}
+	defer c.dropIgnoredACLs(l.Row.Scope.Tenant, page)
 	switch q.GetOf() {
 	case messages.LinkQuery_QUEUE:
 		c.readQueue(l, q, page)
@@ -79,6 +82,20 @@ func (c *State) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64
 		})
 	}
 	return page, nil
+}
+
+// dropIgnoredACLs makes the files of a page private whose bucket ignores their public ACL. The other cluster does not
+// get the bucket's settings, and would serve them to everybody.
+func (c *State) dropIgnoredACLs(tenant string, page *messages.LinkPage) {
+	for i, e := range page.Entries {
+		if !e.GetRow().GetPublic() {
+			continue
+		}
+		if guard.IgnoresPublicACLs(table.Buckets.Get(c, tenant+"\x00"+guard.BucketOf(release.UserPath(e.Path)))) {
+			page.Entries[i] = proto.CloneOf(e)
+			page.Entries[i].Row.Public = false
+		}
+	}
 }
 
 // readQueue fills a page with the oldest entries of a queue.

@@ -72,6 +72,7 @@ func (c *State) checkFile(
 	if refused := c.checkFileBinding(a, f); refused != nil {
 		return refused
 	}
+	f = c.withPlainTags(a, f)
 	// Reserve quota for the plain file. PlanPath is false if a link keeps a newer change of that path instead.
 	if p := c.planFile(a, f); !m.Inactive && c.Linker.PlanPath(a, &p) {
 		AddNeeded(a, c.ChargeToWrite(m.Tenant, m.Directory, p))

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/namespace"
@@ -90,22 +92,65 @@ func (c *State) ChargeToWrite(tenant, dir string, f PlannedFile) quota.Usage {
 // SameFile reports whether a row, which may be nil, has the attributes and the content of another. Equal checksums do
 // not prove that: some formats end with their own checksum, which makes that of the whole file a constant.
 func SameFile(a, b *messages.FileRow) bool {
-	return sameExceptMeta(a, b) && maps.Equal(a.Meta, b.Meta)
+	return a != nil && a.SizeBytes == b.SizeBytes && a.Tier == b.Tier && a.ContentType == b.ContentType &&
+		a.Public == b.Public && sameRecords(a, b) && maps.Equal(a.Meta, b.Meta)
 }
 
-func sameExceptMeta(a, b *messages.FileRow) bool {
-	return a != nil && a.SizeBytes == b.SizeBytes && a.Tier == b.Tier && a.ContentType == b.ContentType &&
-		a.Public == b.Public && sameRecords(a, b)
+// tagsPrevail reports whether the S3 tags of a plain file take precedence over other ones that a release has for its
+// content. Bucket policies can depend on tags, and the right to publish does not include the right to change them.
+// Either row may be nil.
+func (c *State) tagsPrevail(a *activation, f *messages.ListedFile, plain *messages.FileRow) bool {
+	tags := plain.GetMeta()[model.MetaTags]
+	released := f.Row.GetMeta()[model.MetaTags]
+	if plain == nil || f.Row == nil || tags == released {
+		return false
+	}
+	shared := plain.SizeBytes == f.Row.SizeBytes && sameRecords(plain, f.Row)
+	if !shared && (tags == "" || !plain.SameContent(f.Row)) {
+		return false
+	}
+	// A publisher who may set tags has staged new ones, unless the file has merely inherited them from its parent.
+	m := a.Request
+	if m.Action != messages.ChangeRelease_PUBLISH || released == "" {
+		return true
+	}
+	parent := c.FindRelease(m.Tenant, m.Directory, a.Release.Parent)
+	return parent != nil &&
+		c.fileIn(a, release.FilesDir(m.Directory, parent.Key), f).GetMeta()[model.MetaTags] == released
+}
+
+// ownActivation reports whether the rules of model.Version02 for plain files apply. A link copies what they have
+// decided in the other site.
+func (c *State) ownActivation(a *activation) bool {
+	return c.Since(model.Version02) && a.Kind != messages.ActivationRow_RECEIVED &&
+		a.Kind != messages.ActivationRow_FOUND
+}
+
+// withPlainTags returns a staged file as its release will have it. An unchanged file is staged as a copy from the
+// previous release, whose tags may be outdated. The result must not be stored.
+func (c *State) withPlainTags(a *activation, f *messages.ListedFile) *messages.ListedFile {
+	if m := a.Request; !c.ownActivation(a) || m.From == "" || m.Restored != nil {
+		return f
+	}
+	plain := c.fileIn(a, a.Request.Directory, f)
+	if !c.tagsPrevail(a, f, plain) {
+		return f
+	}
+	row := proto.CloneOf(f.Row)
+	row.Meta = make(map[string]string)
+	maps.Copy(row.Meta, f.Row.FixedMeta())
+	if tags := plain.Meta[model.MetaTags]; tags != "" {
+		row.Meta[model.MetaTags] = tags
+	}
+	return &messages.ListedFile{Path: f.Path, Row: row}
 }
 
 // stays reports whether an activation of this cluster must leave a plain file that differs from the release.
 func (c *State) stays(a *activation, f PlannedFile) bool {
-	received := a.Kind == messages.ActivationRow_RECEIVED || a.Kind == messages.ActivationRow_FOUND
-	if !c.Since(model.Version02) || received || f.Plain == nil || f.Unchanged {
+	if !c.ownActivation(a) || f.Plain == nil || f.Unchanged {
 		return false
 	}
-	// Bucket policies can depend on tags, and the right to publish does not include the right to change them.
-	retagged := f.Row != nil && sameExceptMeta(f.Plain, f.Row) && maps.Equal(f.Plain.FixedMeta(), f.Row.FixedMeta())
+	retagged := c.tagsPrevail(a, &messages.ListedFile{Path: f.Path, Row: f.Row}, f.Plain)
 	if retagged || !a.Request.ByMirror || f.Plain.SameContent(f.Row) {
 		return retagged
 	}

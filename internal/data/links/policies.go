@@ -96,6 +96,12 @@ func (s *Service) isDenied(ctx context.Context, ref *messages.LinkRef, d denials
 	if d.denyChange(e) {
 		return true, nil
 	}
+	if place, inStore := release.Parse(e.GetPath()); inStore && place.Kind != release.KindFile {
+		if !e.Present() || !d.deny(access.RemoveTags, place.Directory) {
+			return false, nil
+		}
+		return s.hasProtectedTags(ctx, ref.Tenant, d, place.Directory)
+	}
 	if row := e.GetRow(); row == nil || row.Meta[model.MetaTags] != "" || !d.deny(access.RemoveTags, e.Path) {
 		return false, nil
 	}
@@ -106,6 +112,23 @@ func (s *Service) isDenied(ctx context.Context, ref *messages.LinkRef, d denials
 	}
 	tagged := local.GetRow().GetMeta()[model.MetaTags] != ""
 	return tagged && link.SameVersion(local.Row, e.Stamp, e.Row.ModifiedUnixMs), err
+}
+
+// hasProtectedTags reports whether a directory has a plain file with tags that the link may not remove. An activation
+// would give that file the tags of the release.
+func (s *Service) hasProtectedTags(ctx context.Context, tenant string, d denials, dir string) (bool, error) {
+	protected := func(f *messages.ListedFile) bool {
+		return f.Row.GetMeta()[model.MetaTags] != "" && d.deny(access.RemoveTags, f.Path)
+	}
+	for after, more := "", true; more; more = after != "" {
+		page, err := s.cfg.Cluster.List(ctx,
+			&messages.List{Tenant: tenant, Prefix: dir, After: after, Limit: model.MaxListLimit})
+		if err != nil || slices.ContainsFunc(page.Files, protected) {
+			return true, err
+		}
+		after = page.Next
+	}
+	return false, nil
 }
 
 // denyChange is the part of isDenied that depends only on the entry.

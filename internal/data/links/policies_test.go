@@ -139,3 +139,17 @@ func TestDenials_KeepTheTagsOfAVersionThatIsHere(t *testing.T) {
 		}
 	}
 }
+
+func TestDenials_HoldAReleaseThatCouldRemoveTheTagsOfAPlainFile(t *testing.T) {
+	record := release.NamePath("/m/", "v1")
+	e := &messages.LinkEntry{Path: record, Release: &messages.Release{}}
+	for _, tags := range []string{"", "class=secret"} {
+		plain := &messages.ListedFile{Path: "/m/f", Row: &messages.FileRow{Meta: map[string]string{model.MetaTags: tags}}}
+		s := New(Config{Cluster: &arrived{stored: []*messages.ListedFile{plain}}, Env: sequential{}})
+		for _, action := range []string{"s3:DeleteObjectTagging", "s3:PutObjectLegalHold"} {
+			denied, err := s.isDenied(t.Context(), refOf(served), denying(t, "m", action), e)
+			require.NoError(t, err)
+			assert.Equal(t, tags != "" && action == "s3:DeleteObjectTagging", denied, "%s, %q", action, tags)
+		}
+	}
+}

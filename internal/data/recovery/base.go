@@ -31,6 +31,7 @@ type base struct {
 	cat         *catalog.Catalog
 	loadedAt    uint64    // the log index of the checkpoint, backup or snapshot
 	term        uint64    // the highest Raft term of that snapshot and of the applied entries
+	endsLog     bool      // the newest entry is the last one that fromLog has found
 	lastWritten time.Time // when the newest applied command was proposed; zero if that is not known
 }
 
@@ -119,13 +120,35 @@ func (s *sources) prefers(candidate, best *base) bool {
 // abandoned reports whether a catalog belongs to another attempt at the generation that the nodes were in. Two restores
 // of a catalog can begin the same generation, and both leave their archives in the volumes. Their log indexes say
 // nothing about which one came later. The first directory that knows the fork of that generation decides.
+//
+// A catalog is also abandoned if it continues a data directory that was rolled back, and that then ran without its disks.
 func (s *sources) abandoned(b *base) bool {
+	for _, d := range s.dirs {
+		for _, disk := range d.disks {
+			if b.contradicts(datadir.ReadCommitMark(disk.FS, d.node)) {
+				return true
+			}
+		}
+	}
 	for _, d := range s.dirs {
 		if d.node.Generation == b.generation() && d.node.Fork != "" {
 			return d.node.Fork != b.cat.Cluster().GetFork()
 		}
 	}
 	return false
+}
+
+// contradicts reports whether the catalog's log cannot have had the entry of a commit mark, or lead to it.
+func (b *base) contradicts(mark datadir.CommitMark) bool {
+	switch {
+	case mark.Index == 0 || mark.Generation != b.generation():
+		return false
+	case mark.Index > b.cat.Applied():
+		return b.cat.Cluster().GetTerm() > mark.Term
+	}
+	// A log can end between the first entry of a term and its MasterStarted.
+	beforeItsStart := mark.Term == b.term && mark.Term > b.cat.Cluster().GetTerm()
+	return !beforeItsStart && !catalog.MayHaveEntry(b.cat.Cluster().GetTermStarts(), mark.Term, mark.Index)
 }
 
 // fromCheckpoint joins the parts of a checkpoint in tmp/ of the first directory, and loads it. part is the first part.
@@ -195,6 +218,7 @@ func (d *source) fromLog(scratch *lsm.Scratch) *base {
 	if b.cat.Cluster() == nil {
 		return nil // the first snapshot is empty, and the entry that creates the cluster is lost
 	}
+	b.endsLog = true
 	return b
 }
 
@@ -368,11 +392,16 @@ func (b *base) applyBatch(entries []*messages.LogEntry) (afterGap uint64, err er
 
 // apply applies one entry as a voter would. A command that the catalog refuses is no error: the voters refused it, too.
 func (b *base) apply(entry *messages.LogEntry) error {
-	b.term = max(b.term, entry.Term)
 	cmd, err := entry.Command()
 	if err != nil {
 		return err
 	}
+	// Each term begins with an empty entry. Otherwise the log was rolled back, and has continued apart from the journal.
+	if b.endsLog && cmd != nil && entry.Term != b.term {
+		return model.Errorf(model.CodeConflict, b.op, "the journal does not continue it at entry %d", entry.Index)
+	}
+	b.endsLog = false
+	b.term = max(b.term, entry.Term)
 	if cmd == nil { // an entry of Raft itself, such as a change of voters
 		return b.cat.Advance(entry.Index)
 	}

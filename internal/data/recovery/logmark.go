@@ -18,15 +18,18 @@ func RaiseLogMark(dir *datadir.Dir, open OpenPath, named ...string) error {
 	for _, m := range node.Mounts {
 		paths = append(paths, m.Path)
 	}
-	var highest, committed uint64
+	var highest uint64
+	var committed datadir.CommitMark
 	for _, path := range paths {
 		if fs, err := open(path); err == nil {
 			highest = max(highest, datadir.ReadLogMark(fs, node))
-			committed = max(committed, datadir.ReadCommitMark(fs, node))
+			if mark := datadir.ReadCommitMark(fs, node); mark.Index > committed.Index {
+				committed = mark
+			}
 			_ = fs.Close() // nothing was written
 		}
 	}
-	dir.MarkCommit(node.RaftID, committed)
+	dir.MarkCommit(committed)
 	if highest <= datadir.ReadLogMark(dir.FS, node) {
 		return nil
 	}

@@ -102,3 +102,18 @@ func ParseSpan(text string) (time.Duration, bool) {
 	span, err := time.ParseDuration(text)
 	return span, err == nil
 }
+
+// MayMeanMonths reports whether a span is a small number of minutes, such as 6m. Backup tools take that for months.
+func MayMeanMonths(text string) bool {
+	digits, isMinutes := strings.CutSuffix(text, "m")
+	n, err := strconv.Atoi(digits)
+	return isMinutes && err == nil && n > 0 && n <= 36
+}
+
+// ParseAge is ParseSpan for the time for which data is kept. It warns if the text may have been meant as months.
+func (c *Call) ParseAge(text string) (time.Duration, bool) {
+	if MayMeanMonths(text) {
+		c.Notef("%s means minutes; for months, give days, such as 180d", text)
+	}
+	return ParseSpan(text)
+}

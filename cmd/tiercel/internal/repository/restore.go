@@ -109,6 +109,12 @@ type restoring struct {
 // Restore writes a backup into a running cluster. An entry that cannot be restored is no error: it is counted in
 // Failed, and named in a note. After an error, a call with the same options continues the work.
 func (b *Backup) Restore(ctx context.Context, client *tiercel.Client, opt RestoreOptions) (Restored, error) {
+	// A backup of a prefix also has the settings above it. In a cluster that is in use, those apply to other files too,
+	// so they get the treatment of a restore of that prefix.
+	intoEmptyCluster := opt.Scope == Scope{} && !opt.Overwrite && !opt.KeepExisting
+	if saved := b.Scope().Prefix; !intoEmptyCluster && opt.Into == "" && strings.HasPrefix(saved, opt.Prefix+"/") {
+		opt.Prefix = saved
+	}
 	r := &restoring{
 		Backup: b, client: client, opt: opt, uploadName: release.Hash(b.Manifest.Id, opt.Tenant, opt.Prefix, opt.Into),
 		foreignPrincipals: map[string]bool{}, newIDs: map[string]string{}, closedBuckets: map[place]bool{},

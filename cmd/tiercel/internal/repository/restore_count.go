@@ -27,16 +27,19 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 			why += "; to get it, name its directory with --prefix and another place with --into"
 		}
 		r.Note("%s is not restored: %s", describe(it.BackupEntry), why)
+		if it.GetBucket() != nil {
+			r.noteLostRestrictions(it)
+		}
 	// An old version is skipped if its directory has no versioning in this cluster.
 	case messages.RestoreVerdict_RESTORE_UNVERSIONED:
 		r.Unversioned++
 	case messages.RestoreVerdict_RESTORE_EXISTS:
-		what := "the cluster has another one"
 		switch {
 		case isRelease:
 			r.Kept++
-			what = "it has lost its keep mark, or another release has its name or one of its refs, " +
-				"or is the current one"
+			r.Note("%s: another release is the current one or has its name or one of its refs, or it has lost its "+
+				"keep mark; that was kept. Check with 'tiercel release ls' whether it is back", describe(it.BackupEntry))
+			return
 		case f != nil && f.Attributes.Old():
 			r.Kept++
 			r.Note("%s is not restored: the file has another history in this cluster; use --into to get it",
@@ -54,7 +57,7 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 			// If this row is a principal, add skips its credentials.
 			r.foreignPrincipals[access.RowKey(it.GetAccess())] = true
 		}
-		r.Note("%s: %s, which was kept", describe(it.BackupEntry), what)
+		r.Note("%s: the cluster has another one, which was kept", describe(it.BackupEntry))
 	case messages.RestoreVerdict_RESTORE_UNCHANGED:
 		if f != nil {
 			r.Unchanged++

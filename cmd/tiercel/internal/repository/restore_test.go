@@ -328,3 +328,23 @@ func TestRestore_NeedsOnlyTheKeyThatAFileWasSavedWith(t *testing.T) {
 	_, err = g.node.Put(t.Context(), "/a/new", tiercel.BytesSource([]byte("new")), tiercel.PutOptions{})
 	assert.Error(t, err, "it may still not use the key")
 }
+
+func TestRestore_OfABackupOfAPrefixLeavesTheRulesAboveIt(t *testing.T) {
+	g := newRig(t, startNode(t))
+	keep := func(seconds uint64) []api.VersioningRule {
+		rules, err := g.node.SetVersioning(t.Context(),
+			api.VersioningChange{Prefix: "/site/", State: "enabled", KeepSeconds: &seconds})
+		require.NoError(t, err)
+		return rules.Rules
+	}
+	keep(60)
+	g.node.put(files{"site/docs/a": "saved"})
+	_, err := g.create(CreateOptions{Scope: Scope{Prefix: "/site/docs"}})
+	require.NoError(t, err)
+	want := keep(6000)
+	_, err = g.restore(RestoreOptions{Overwrite: true})
+	require.NoError(t, err)
+	got, err := g.node.Versioning(t.Context())
+	require.NoError(t, err)
+	assert.Equal(t, want, got.Rules)
+}

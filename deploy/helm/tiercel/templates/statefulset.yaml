@@ -15,11 +15,11 @@
 {{- if and (eq .name "TIERCEL_ROOT_SECRET_KEY") .value }}{{ $literal = true }}{{ end }}
 {{- end }}
 {{- if $literal }}{{ fail "Helm's history would keep this root key; put it into the secret s3.rootKeySecret" }}{{ end }}
-{{- /* A parallel stateful set restarts its last pod although an earlier one is down, which can end the quorum. Without a
-quorum, the upgrade is probably the repair. */}}
+{{- /* A parallel stateful set restarts its last pod although an earlier one is down, which can end the quorum. The voters
+may be any of the pods. If too few are ready for any quorum, the upgrade is probably the repair. */}}
 {{- with (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "tiercel.name" .)).status }}
 {{- $ready := int .readyReplicas }}
-{{- $atRisk := and (lt $ready (int .replicas)) (gt (mul 2 $ready) (int .replicas)) }}
+{{- $atRisk := and (lt $ready (int .replicas)) (or (gt $ready 1) (and (eq $ready 1) (eq (int .replicas) 2))) }}
 {{- if and $atRisk (ne (int $.Values.unreadyRevision) $.Release.Revision) }}
 {{- fail (printf "only %d of %d pods are ready, so a restart of another can stop the cluster; repair them first, or add --set unreadyRevision=%d" $ready (int .replicas) $.Release.Revision) }}
 {{- end }}

@@ -140,6 +140,9 @@ and no age key. With --signing-key, it removes nothing while TARGET has a forged
 ` + targetHelp,
 		Example: "  tiercel backup prune --from /mnt/backups/tiercel --keep-last 7 --keep-within 30d --dry-run",
 	}, func(c *cli.Call) error {
+		if cli.MayMeanMonths(within) {
+			return cli.Usagef("--keep-within %s could mean minutes or months; give days or hours, such as 180d", within)
+		}
 		var valid bool
 		policy.Within, valid = cli.ParseSpan(cmp.Or(within, "0s"))
 		if !valid || policy.Within < 0 || policy.Last < 0 || (policy.Last == 0 && policy.Within == 0) {

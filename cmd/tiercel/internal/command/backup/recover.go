@@ -174,7 +174,7 @@ func addDirs(opt *recovery.Options, dirs []string) error {
 			return cli.Usagef("--data-dir %s is given twice; name each directory once", dir)
 		}
 		fs, err := existingDir("recover", dir)
-		if err != nil && mayReplaceLostDir {
+		if model.CodeOf(err) == model.CodeNotFound && mayReplaceLostDir {
 			fs, err = replacementDir(dir, opt.Apply)
 		}
 		if err != nil {

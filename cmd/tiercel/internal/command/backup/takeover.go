@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/internal/data/recovery"
+	"tiercel/internal/platform"
 	"tiercel/store/vfs"
 )
 
@@ -98,6 +99,9 @@ func (f *takeoverFlags) mode() actors.TakeoverMode {
 func existingDir(op, dir string) (vfs.FS, error) {
 	if _, err := os.Stat(dir + "/node.yaml"); err != nil {
 		return nil, model.Errorf(model.CodeNotFound, op, "%s is not the data directory of a node: %w", dir, err)
+	}
+	if err := platform.CheckRootMayWrite(dir + "/node.yaml"); err != nil { // a preview writes to it, too
+		return nil, model.Errorf(model.CodePermissionDenied, op, "%w", err)
 	}
 	return vfs.NewDirFS(dir)
 }

@@ -70,7 +70,7 @@ about 100 bytes plus its path. A consumer that falls further behind must list th
 		request := api.FeedRequest{Prefix: prefix}
 		// The request omits a zero, so the server would take it for "unchanged" instead of rejecting it.
 		if c.Changed("keep") {
-			span, ok := cli.ParseSpan(keep)
+			span, ok := c.ParseAge(keep)
 			if !ok || span < time.Second {
 				return cli.Usagef("--keep %q is not a duration of a second or more; write for example 12h or 7d", keep)
 			}

@@ -211,7 +211,7 @@ func (f *ruleFlags) read(c *cli.Call, arg string) (rule api.LifecycleRule, err e
 	rule.Prefix, err = rulePrefix(arg)
 	given := c.Changed
 	age := func(flag, text string) uint64 {
-		span, ok := cli.ParseSpan(text)
+		span, ok := c.ParseAge(text)
 		if err == nil && given(flag) && (!ok || span < time.Second) {
 			err = cli.Usagef("--%s %q is not a duration of a second or more; write for example 12h or 30d", flag, text)
 		}

@@ -45,7 +45,7 @@ directory has files or versions. With --mode and --for, each new version gets th
 Without them, new versions get none. Existing versions keep their locks.`,
 		Example: "  tiercel versioning lock enable /audit --mode governance --for 30d",
 	}, func(c *cli.Call) error {
-		span, ok := cli.ParseSpan(period)
+		span, ok := c.ParseAge(period)
 		switch {
 		case !strings.HasPrefix(c.Args[0], "/"):
 			return cli.Usagef("%q is not a directory: it must start with /", c.Args[0])
@@ -84,7 +84,7 @@ or remove it (--mode none), with --bypass-governance. Nobody can do that to a co
   tiercel versioning lock retain /audit/2026.log --version 134 --mode compliance --until 2040-01-01T00:00:00Z`,
 	}, func(c *cli.Call) error {
 		date, err := time.Parse(time.RFC3339, until)
-		if span, ok := cli.ParseSpan(until); ok && span > 0 {
+		if span, ok := c.ParseAge(until); ok && span > 0 {
 			date = time.Now().Add(span)
 			err = nil
 		}

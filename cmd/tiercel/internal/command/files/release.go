@@ -298,6 +298,10 @@ as 'tiercel release ls' shows it, or a full id.`,
 		Example: "  tiercel release rm /models/llm step-800",
 	}, func(c *cli.Call) error {
 		list, err := c.Conn.Releases(c.Context(), c.Args[0])
+		if model.CodeOf(err) == model.CodePermissionDenied { // the right to delete does not include that to list
+			err = c.Conn.DeleteRelease(c.Context(), c.Args[0], c.Args[1])
+			return c.Result(map[string]string{"name": c.Args[1]}, err, "deleted %s\n", c.Args[1])
+		}
 		if err != nil {
 			return err
 		}

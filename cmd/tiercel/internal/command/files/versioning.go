@@ -55,7 +55,7 @@ func setVersioningCommand(state string, cmd *cli.Command) *cli.Command {
 	}
 	return cli.Tenant(cmd, func(c *cli.Call) error {
 		change := api.VersioningChange{Prefix: strings.TrimSuffix(c.Args[0], "/") + "/", State: state}
-		switch span, ok := cli.ParseSpan(keep); {
+		switch span, ok := c.ParseAge(keep); {
 		case !strings.HasPrefix(c.Args[0], "/"):
 			return cli.Usagef("%q is not a directory: it must start with /", c.Args[0])
 		// For "forever", span is 0, which the API takes as no expiry. Without the flag, nil keeps the present time.
