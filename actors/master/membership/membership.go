@@ -342,7 +342,11 @@ func (ms *Membership) updateWorkerStates(ctx *runtime.Context, now time.Time) {
 		}}
 		ms.Propose(ctx, command, func(ctx *runtime.Context, outcome *messages.CommitOutcome) {
 			delete(ms.proposedAt, node)
-			propose.TookEffect(ctx, "change a worker's state", outcome) // logs a refusal
+			// The worker may have had the only copies of a part of the journal.
+			if propose.TookEffect(ctx, "change a worker's state", outcome) &&
+				change.To == messages.WorkerState_DECOMMISSIONED {
+				ctx.Send(ctx.Runtime().Local(messages.ArchivePath), &messages.DisksChanged{})
+			}
 		})
 	}
 }
