@@ -36,12 +36,10 @@ type Data struct {
 	// GaveUp is set if this start gave up a log that the node may no longer follow.
 	GaveUp *recovery.GivenUp
 
-	random io.Reader
-	steps  vfs.Sequences[string]   // by the path of an actor
-	wal    atomic.Pointer[wal.Log] // opened by the latest start of the log actor
-	// markAtStart is the index of the highest commit mark on the disks that could be read at the start.
-	markAtStart uint64
-	termStarts  atomic.Pointer[[]*messages.TermStart] // nil until the catalog has had a master
+	random     io.Reader
+	steps      vfs.Sequences[string]                 // by the path of an actor
+	wal        atomic.Pointer[wal.Log]               // opened by the latest start of the log actor
+	termStarts atomic.Pointer[[]*messages.TermStart] // nil until the catalog has had a master
 }
 
 // firstTerm is the term of a new cluster's first snapshot, at snapshot.FirstIndex.
@@ -73,7 +71,6 @@ func OpenDataWithDisks(
 		// The log mark is an index that the log is known to have reached. The other disks keep copies of it, so a data
 		// directory that was rolled back is noticed as a log that has lost its end.
 		err = recovery.RaiseLogMark(dir, open)
-		d.markAtStart = dir.CommitMark().Index
 	}
 	if err == nil {
 		err = d.prepare()

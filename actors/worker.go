@@ -29,7 +29,7 @@ func (t *tree) worker() runtime.Actor {
 	cfg := worker.Config{
 		State: &t.data.Worker, Dir: t.data.Dir, DirPath: t.opt.DataDir, Mounts: t.opt.Disks, Readers: &t.data.Disks,
 		DataDir: t.dataDir, Disk: t.contentDisk, Inspect: t.opt.InspectDisk, MountID: t.opt.MountID,
-		CheckDisk: t.data.checkCommitMark,
+		CheckDisk: t.data.checkCommitMark, MayCheckDisks: func() bool { return t.data.wal.Load() != nil },
 	}
 	// The worker warns if a disk shares DirDevice. That matters only if the data directory holds volumes, too.
 	if !t.metadataOnly {
@@ -107,16 +107,16 @@ func (t *tree) contentDisk(o worker.Opened) runtime.Actor {
 	return disk.New(c)
 }
 
-// checkCommitMark rejects a disk that has appeared after the start, and whose commit mark the log lacks. The voters may
-// have elected a master with a catalog that was rolled back. It would quarantine the disk's newer volumes, to which
+// checkCommitMark rejects a disk whose commit mark the log lacks. Voters that could not read their disks may have
+// elected a master with a catalog that was rolled back. It would quarantine the disk's newer volumes, to which
 // compaction may have moved older files. If the log is merely behind, a later attempt succeeds. It blocks.
 func (d *Data) checkCommitMark(fs vfs.FS) error {
 	mark := datadir.ReadCommitMark(fs, d.Dir.Identity())
-	if mark.Index <= d.markAtStart { // no election has ignored it
-		return nil
+	var starts []*messages.TermStart
+	if known := d.termStarts.Load(); known != nil {
+		starts = *known
 	}
-	log := d.wal.Load()
-	if starts := d.termStarts.Load(); log != nil && starts != nil && raftlog.HasMark(log, *starts, mark) {
+	if log := d.wal.Load(); mark.Index == 0 || (log != nil && raftlog.HasMark(log, starts, mark)) {
 		return nil
 	}
 	return model.Errorf(model.CodeConflict, "open disk", "the disk is newer than this node's log, which lacks entry "+

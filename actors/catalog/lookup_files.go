@@ -185,16 +185,22 @@ func (c files) loggedFaults(rows []*messages.VolumeRow) *messages.Faults {
 	return &messages.Faults{Disks: slices.Compact(disks)}
 }
 
-// onFailedDisks reports whether all copies of a volume are on unreadable disks. A node that is down counts only
-// once it is decommissioned.
+// onFailedDisks reports whether all copies of a volume are on unreadable disks. A node that is down counts only once it
+// is decommissioned.
 func (c files) onFailedDisks(row *messages.VolumeRow) bool {
+	decommissioned := func(m *messages.VolumeMember) bool {
+		w, _ := c.cat.Worker(messages.NodeOf(m.Disk))
+		return w.GetState() >= messages.WorkerState_DECOMMISSIONED
+	}
+	// An incomplete copy may be waiting for the bytes that only such a node has.
+	needsWhole := row.State != messages.VolumeState_OPEN && slices.ContainsFunc(row.Members, decommissioned)
 	return !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
 		w, _ := c.cat.Worker(messages.NodeOf(m.Disk))
 		d := w.Disk(m.Disk)
 		// A copy that a job is still filling does not count. The states below MISSING are HEALTHY and FAILED, and a
 		// failed disk may still be readable.
 		return replication.Filled(m) && d.GetState() < messages.DiskState_DISK_MISSING && !d.GetUnreadable() &&
-			w.GetState() < messages.WorkerState_DECOMMISSIONED
+			!decommissioned(m) && (m.Whole() || !needsWhole)
 	})
 }
 

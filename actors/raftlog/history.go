@@ -8,11 +8,13 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/catalog"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/cluster/restored"
 	"tiercel/messages"
 	"tiercel/store/datadir"
+	"tiercel/store/wal"
 )
 
 // newFrame returns a message to another member without Raft messages, but with what this node knows of the log.
@@ -213,4 +215,22 @@ func (l *Log) onGaveUp(ctx *runtime.Context, m *gaveUp) {
 			"error", m.err)
 	}
 	ctx.Runtime().Halt(m.reason)
+}
+
+// HasMark reports whether a log has the entry of a commit mark. starts are the masters in its catalog, which decide if
+// the log has been truncated since. It may block.
+func HasMark(w *wal.Log, starts []*messages.TermStart, mark datadir.CommitMark) bool {
+	if term, err := w.Term(mark.Index); err == nil {
+		return term == mark.Term
+	}
+	return mark.Index < w.First() && len(starts) > 0 && catalog.MayHaveEntry(starts, mark.Term, mark.Index)
+}
+
+// setTermStarts records the masters in the catalog.
+func (l *Log) setTermStarts(starts []*messages.TermStart) {
+	changed := len(starts) != len(l.termStarts) || (len(starts) > 0 && starts[0].Index != l.termStarts[0].Index)
+	l.termStarts = starts
+	if changed && l.cfg.TermStarts != nil {
+		l.cfg.TermStarts.Store(new(starts))
+	}
 }

@@ -103,11 +103,19 @@ func TestStory_DisksThatAreMountedAfterVotersWereRolledBackStayClosedAndAreRecov
 			d.putBack()
 		}
 	}
-	world.Run(time.Minute)
-	for _, h := range hosts {
-		for _, d := range h.contentDisks() {
-			require.Nil(t, d.volumes(), "%s of %s is open", d.path, h.name)
+	requireClosed := func() {
+		world.Run(30 * time.Second)
+		for _, h := range hosts {
+			for _, d := range h.contentDisks() {
+				require.Nil(t, d.volumes(), "%s of %s is open", d.path, h.name)
+			}
 		}
+	}
+	requireClosed()
+	hosts[1].turnOff(false) // the others keep their master
+	hosts[1].turnOn()
+	requireClosed()
+	for _, h := range hosts {
 		h.turnOff(false)
 	}
 

@@ -19,6 +19,8 @@ const (
 	op = "use disk"
 	// examineEvery is the pause between two examinations of a path without an open disk.
 	examineEvery = 2 * time.Second
+	// awaitLogEvery is how often an examined disk checks whether the log is open.
+	awaitLogEvery = 10 * time.Millisecond
 	// hangsAfter is the time without progress after which an attempt counts as hung. Another attempt begins when the
 	// mount changes, or after a multiple of this time that doubles, because each hung call keeps a thread.
 	hangsAfter = 5 * time.Second
@@ -131,6 +133,14 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 	}
 	if err != nil {
 		w.endAttempt(ctx, m, Explain(m.Path, err))
+		return
+	}
+	// The log is opened concurrently with the disks. m.examining stays set, so each reconcile comes back here.
+	if found.Label.Disk != "" && w.cfg.MayCheckDisks != nil && !w.cfg.MayCheckDisks() {
+		if !ctx.Now().Before(m.nextAt) {
+			m.nextAt = ctx.Now().Add(awaitLogEvery)
+			ctx.After(awaitLogEvery, jobEnded{})
+		}
 		return
 	}
 	// d is the node's record of the disk that was found here, which may have had another path. last is the disk that

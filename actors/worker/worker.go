@@ -64,6 +64,8 @@ type Config struct {
 
 	// CheckDisk returns why a disk of this node must not be opened now, or nil. It may block, and may be nil.
 	CheckDisk func(vfs.FS) error
+	// MayCheckDisks reports whether CheckDisk can decide yet. It must not block, and may be nil.
+	MayCheckDisks func() bool
 	// Inspect returns what the operating system knows about a path. It may block, and may be nil.
 	Inspect func(path string) Hardware
 	// MountID returns a text that changes when another file system is mounted at a path. It must not access that file

@@ -208,9 +208,7 @@ func (t tree) publish(m *messages.ChangeRelease) {
 			t.shareFile(m.Directory + name) // the release takes an unchanged file from the directory
 			t.addVersion(stored+name, plain, nil, sharedCharge, restamped(plain), "digests.sha256")
 			if plain.Meta[model.MetaTags] != row.Meta[model.MetaTags] { // or only the tags of that file
-				const tags = "meta." + model.MetaTags
-				t.addVersion(stored+name, row, nil, sharedCharge, restamped(row), tags)
-				t.addVersion(m.Directory+name, row, nil, "modified_unix_ms link_stamp", sharedCharge, tags)
+				t.addVersion(stored+name, row, nil, sharedCharge, restamped(row), "meta."+model.MetaTags)
 			}
 		}
 		t.addVersion(stored+name, row, nil, sharedCharge, restamped(row))
@@ -236,6 +234,10 @@ func (t tree) activateFiles(r *messages.Release, from string, files map[string]*
 		t.edit(dir+name, "ages_from_ms")
 		if from != dir && !release.IsMarker(dir+name) {
 			t.addVersion(dir+name, row, nil, "modified_unix_ms link_stamp", sharedCharge)
+			if plain := t.current(dir + name); plain != nil && plain.Crc32C == row.Crc32C &&
+				plain.Meta[model.MetaTags] != row.Meta[model.MetaTags] { // it may keep its tags
+				t.addVersion(dir+name, row, nil, "modified_unix_ms link_stamp", sharedCharge, "meta."+model.MetaTags)
+			}
 		}
 	}
 	for name := range t.below(dir) {

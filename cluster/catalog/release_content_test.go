@@ -418,6 +418,7 @@ func TestActivate_KeepsTheTagsOfAPlainFileThatHasGotOtherAttributes(t *testing.T
 	}}})
 	r.mustDo(changeRelease(messages.ChangeRelease_ACTIVATE, llm, "v1"))
 	assert.Equal(t, "scan=infected", plain().Meta[model.MetaTags])
+	assert.Empty(t, plain().ContentType, "the other attributes are those of the release")
 }
 
 // publishedAgain uploads the same content each time, with tags unless they are empty, and publishes it.
@@ -454,4 +455,26 @@ func TestPublish_AppliesTagsThatItsPublisherHasStaged(t *testing.T) {
 	r.publishedAgain("v2", "scan=infected")
 	plain := r.c.Page(&messages.List{Tenant: "default", Prefix: llm}).Files[0].Row
 	assert.Equal(t, "scan=infected", plain.Meta[model.MetaTags])
+}
+
+func TestActivate_AppliesTheNewTagsOfAReleaseThatSucceedsItsParent(t *testing.T) {
+	r := newRigAt(t, model.ClusterVersion)
+	r.publishedAgain("v1", "team=a")
+	r.publishedAgain("v2", "pii=yes")
+	tags := func() string {
+		return r.c.Page(&messages.List{Tenant: "default", Prefix: llm}).Files[0].Row.Meta[model.MetaTags]
+	}
+	r.mustDo(changeRelease(messages.ChangeRelease_ACTIVATE, llm, "v1"))
+	require.Equal(t, "pii=yes", tags(), "a rollback leaves them")
+	r.mustDo(setMeta(llm+"w", 0, model.MetaTags, "team=a"))
+	r.mustDo(changeRelease(messages.ChangeRelease_ACTIVATE, llm, "v2"))
+	assert.Equal(t, "pii=yes", tags())
+}
+
+func TestActivate_NeedsTheHashOfATaggedPlainFileThatMayHaveItsContent(t *testing.T) {
+	r := newRigAt(t, model.ClusterVersion)
+	r.publishedAgain("v1", "")
+	r.mustDo(r.put(llm+"w", 5))
+	r.mustDo(setMeta(llm+"w", 0, model.MetaTags, "class=secret"))
+	r.refusesFor(model.ReasonUnhashed, changeRelease(messages.ChangeRelease_ACTIVATE, llm, "v1"))
 }

@@ -39,6 +39,9 @@ type Conn struct {
 	Session admission.Session
 	known   bool // it has authenticated; used by the goroutine of its requests
 
+	// Continued says that the next BeginRequest is for the same request, which has got 100 Continue.
+	Continued bool
+
 	pacing      bool  // a body is being read: our deadlines hold
 	Taken       int64 // bytes of that body that have come out of its framing
 	armed       bool  // the read deadline is ours
@@ -117,7 +120,10 @@ func (c *Conn) EndBody() {
 
 // BeginRequest records when the handler of a request has begun, and starts the measure of what is written.
 func (c *Conn) BeginRequest(now time.Time) {
-	c.began.Store(int64(now.Sub(processStart)))
+	if !c.Continued {
+		c.began.Store(int64(now.Sub(processStart)))
+	}
+	c.Continued = false
 	c.out.waited = 0
 	c.out.bytes = 0
 	c.downloading.Store(false)

@@ -21,9 +21,13 @@ func (c *Conn) cancelAbandoned(now time.Time) {
 	}
 }
 
-// Left implements env.Client for the current request. It makes a system call only if the request may be older than
-// hangUpGrace.
+// Left implements env.Client for the current request.
 func (c *Conn) Left() bool {
+	// A request can be much older than it seems, if the network has delayed it together with its close.
+	if c.owner.limits.TLS != nil {
+		return hungUp(c.Conn)
+	}
+	// Without TLS, tools such as netcat close their sending side after a request, and then wait for the response.
 	now := time.Since(processStart)
 	began := time.Duration(c.began.Load())
 	mayBeOld := now-began >= hangUpGrace || c.owner.pauses.precede(began, now, c.owner.limits.RecheckInterval)

@@ -121,6 +121,9 @@ func (s *Env) Expect(ctx *fasthttp.RequestCtx, rt *Route) (status int) {
 	if err == nil {
 		// Serve gets the request again, with a new call. This one must leave no audit record and count no request.
 		c.withdrawn = true
+		if c.conn != nil {
+			c.conn.Continued = true
+		}
 		return fasthttp.StatusContinue
 	}
 	c.fail(err)

@@ -13,6 +13,7 @@ import (
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/internal/data/buckets"
 	"tiercel/internal/data/pending"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -122,6 +123,7 @@ func (r *request) createBucket() error {
 		return errBucketExists.With("BucketName", r.bucket)
 	}
 	if err == nil {
+		r.ctx = env.WithoutClient(r.ctx) // a retry would take a bucket without its lock for a success
 		err = r.lockNewBucket()
 	}
 	if err == nil {
@@ -213,6 +215,7 @@ func (r *request) deleteBucket() error {
 		}
 		return model.Errorf(model.CodeConflict, "delete bucket", "it has just changed; try again")
 	case err == nil: // last, so that a failure leaves no bucket without its encryption
+		r.ctx = env.WithoutClient(r.ctx)
 		err = r.forgetEncryption()
 	}
 	return r.noContent(err)

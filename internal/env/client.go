@@ -15,9 +15,17 @@ func WithClient(ctx context.Context, c Client) context.Context {
 	return context.WithValue(ctx, clientKey{}, c)
 }
 
-// ClientLeft reports whether ctx works for a client that has left. That is never true below context.WithoutCancel,
-// which marks the cleanup after a request.
+// WithoutClient returns a context whose changes are made even if the client has left. It is for cleanups, and for the
+// rest of an operation that must not stop halfway.
+func WithoutClient(ctx context.Context) context.Context { return WithClient(ctx, nil) }
+
+// ForCleanup is WithoutClient for a cleanup that must also outlast the cancellation of its request.
+func ForCleanup(ctx context.Context) context.Context {
+	return WithoutClient(context.WithoutCancel(ctx))
+}
+
+// ClientLeft reports whether ctx works for a client that has left.
 func ClientLeft(ctx context.Context) bool {
 	c, ok := ctx.Value(clientKey{}).(Client)
-	return ok && c.Left() && ctx.Done() != nil
+	return ok && c.Left()
 }

@@ -36,8 +36,7 @@ func TestCheckRootMayWrite_NamesTheOwner(t *testing.T) {
 	require.NoError(t, CheckRootMayWrite(name))
 	require.NoError(t, os.WriteFile(name, nil, 0o600))
 	require.NoError(t, CheckRootMayWrite(name))
-	if os.Geteuid() != 0 || os.Chown(name, 54321, 54321) != nil {
-		t.Skip("needs root")
+	if os.Chown(name, 54321, 54321) == nil { // only root can, and only root is checked
+		require.ErrorContains(t, CheckRootMayWrite(name), "sudo -u '#54321'")
 	}
-	require.ErrorContains(t, CheckRootMayWrite(name), "sudo -u '#54321'")
 }

@@ -24,6 +24,9 @@ func TestFailover_ANodeThatResumesDropsTheRequestsThatItsClientsHaveAbandoned(t 
 		defer cancel()
 		req, err := http.NewRequestWithContext(ctx, method, n.URL()+"/files/models/a", strings.NewReader(body))
 		require.NoError(t, err)
+		if body == "expecting" { // as boto3 does
+			req.Header.Set("Expect", "100-continue")
+		}
 		resp, err := via.Do(req)
 		if err != nil {
 			return 0
@@ -32,7 +35,7 @@ func TestFailover_ANodeThatResumesDropsTheRequestsThatItsClientsHaveAbandoned(t 
 		return resp.StatusCode
 	}
 
-	for _, abandoned := range [][2]string{{http.MethodDelete, ""}, {http.MethodPut, "old"}} {
+	for _, abandoned := range [][2]string{{http.MethodDelete, ""}, {http.MethodPut, "old"}, {http.MethodPut, "expecting"}} {
 		// This leaves an open connection. A paused node could not complete the handshake of a new one.
 		via := paused.Client()
 		require.Equal(t, http.StatusOK, send(procs.Timeout, via, paused, http.MethodPut, "first")/100*100)

@@ -215,6 +215,10 @@ func (c *State) ReplacePath(e core.Entry, a *activation, f releases.PlannedFile)
 	// A client's activation replaces only files from before it began. A later write stays, and is sent on its own.
 	case !releases.InPlace(a) && f.Plain.VersionID() <= a.Began && !f.Stays:
 		c.WritePlain(e, tenant, a.Release, f)
+		if f.KeepsTags { // it still differs from the release
+			c.keepLaterChange(e, l, a, c.linkEntry(l, local.Path))
+			return
+		}
 	// The plain file is not rewritten: it is newer than the activation, or the release was made of the files in place.
 	// If it differs from the release, a client has changed it since. Otherwise it only needs the stamp.
 	case !f.Unchanged:

@@ -72,6 +72,9 @@ func (c *State) checkFile(
 	if refused := c.checkFileBinding(a, f); refused != nil {
 		return refused
 	}
+	if c.ownActivation(a) && m.Restored == nil && !m.ByMirror && mayHaveContentOf(c.fileIn(a, m.Directory, f), f.Row) {
+		return refusal.New(model.ReasonUnhashed, "directory", m.Directory)
+	}
 	f = c.withPlainTags(a, f)
 	// Reserve quota for the plain file. PlanPath is false if a link keeps a newer change of that path instead.
 	if p := c.planFile(a, f); !m.Inactive && c.Linker.PlanPath(a, &p) {

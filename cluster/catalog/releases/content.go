@@ -77,6 +77,16 @@ type PlannedFile struct {
 	Unchanged  bool
 	// Stays means that Plain differs from Row by a client's change that the activation must not undo.
 	Stays bool
+	// KeepsTags means that the plain file keeps its S3 tags, even if it gets the other attributes of Row.
+	KeepsTags bool
+}
+
+// meta returns the metadata with which the plain file is written.
+func (f PlannedFile) meta() map[string]string {
+	if f.KeepsTags {
+		return withTagsOf(f.Row, f.Plain)
+	}
+	return f.Row.Meta
 }
 
 // ChargeToWrite returns by how much WritePlain raises the tenant's usage, at most.
@@ -86,14 +96,18 @@ func (c *State) ChargeToWrite(tenant, dir string, f PlannedFile) quota.Usage {
 	}
 	// The content is charged to the release already, so the plain file costs only a row and its large metadata.
 	freed := c.FreedBy(tenant, dir+f.Path, f.Plain)
-	return quota.Usage{Bytes: quota.ChargeSharedMeta(f.Row.Meta), Files: 1 - freed.Files}
+	return quota.Usage{Bytes: quota.ChargeSharedMeta(f.meta()), Files: 1 - freed.Files}
 }
 
 // SameFile reports whether a row, which may be nil, has the attributes and the content of another. Equal checksums do
 // not prove that: some formats end with their own checksum, which makes that of the whole file a constant.
 func SameFile(a, b *messages.FileRow) bool {
+	return sameExceptMeta(a, b) && maps.Equal(a.Meta, b.Meta)
+}
+
+func sameExceptMeta(a, b *messages.FileRow) bool {
 	return a != nil && a.SizeBytes == b.SizeBytes && a.Tier == b.Tier && a.ContentType == b.ContentType &&
-		a.Public == b.Public && sameRecords(a, b) && maps.Equal(a.Meta, b.Meta)
+		a.Public == b.Public && sameRecords(a, b)
 }
 
 // tagsPrevail reports whether the S3 tags of a plain file take precedence over other ones that a release has for its
@@ -109,14 +123,38 @@ func (c *State) tagsPrevail(a *activation, f *messages.ListedFile, plain *messag
 	if !shared && (tags == "" || !plain.SameContent(f.Row)) {
 		return false
 	}
-	// A publisher who may set tags has staged new ones, unless the file has merely inherited them from its parent.
-	m := a.Request
-	if m.Action != messages.ChangeRelease_PUBLISH || released == "" {
+	// New tags apply if a publisher who may set tags has staged them, and the file has not merely inherited them. They
+	// apply at the publish, or when the release later succeeds its parent, unless the plain file was retagged by then.
+	if released == "" {
 		return true
 	}
+	m := a.Request
+	publishes := m.Action == messages.ChangeRelease_PUBLISH
 	parent := c.FindRelease(m.Tenant, m.Directory, a.Release.Parent)
-	return parent != nil &&
-		c.fileIn(a, release.FilesDir(m.Directory, parent.Key), f).GetMeta()[model.MetaTags] == released
+	if parent == nil {
+		return !publishes
+	}
+	inherited := c.fileIn(a, release.FilesDir(m.Directory, parent.Key), f).GetMeta()[model.MetaTags]
+	succeeds := tags == inherited && parent.Name == c.CurrentName(m.Tenant, m.Directory)
+	return inherited == released || !(publishes || succeeds)
+}
+
+// mayHaveContentOf reports whether only its missing SHA-256 keeps the tags of a plain file from prevailing. A CRC does
+// not suffice: other content could be made to match it, and would get tags that give access.
+func mayHaveContentOf(plain, released *messages.FileRow) bool {
+	tags := plain.GetMeta()[model.MetaTags]
+	return tags != "" && tags != released.Meta[model.MetaTags] && len(plain.SHA256()) == 0 &&
+		!plain.NeedsCustomerKey() && plain.SizeBytes == released.SizeBytes && plain.Crc32C == released.Crc32C
+}
+
+// withTagsOf returns the metadata of a row with the S3 tags of another one.
+func withTagsOf(row, tagged *messages.FileRow) map[string]string {
+	meta := make(map[string]string)
+	maps.Copy(meta, row.FixedMeta())
+	if tags := tagged.Meta[model.MetaTags]; tags != "" {
+		meta[model.MetaTags] = tags
+	}
+	return meta
 }
 
 // ownActivation reports whether the rules of model.Version02 for plain files apply. A link copies what they have
@@ -137,23 +175,25 @@ func (c *State) withPlainTags(a *activation, f *messages.ListedFile) *messages.L
 		return f
 	}
 	row := proto.CloneOf(f.Row)
-	row.Meta = make(map[string]string)
-	maps.Copy(row.Meta, f.Row.FixedMeta())
-	if tags := plain.Meta[model.MetaTags]; tags != "" {
-		row.Meta[model.MetaTags] = tags
-	}
+	row.Meta = withTagsOf(f.Row, plain)
 	return &messages.ListedFile{Path: f.Path, Row: row}
 }
 
-// stays reports whether an activation of this cluster must leave a plain file that differs from the release.
-func (c *State) stays(a *activation, f PlannedFile) bool {
+// keepChanges decides which changes of clients survive an activation of this cluster.
+func (c *State) keepChanges(a *activation, f *PlannedFile) {
 	if !c.ownActivation(a) || f.Plain == nil || f.Unchanged {
-		return false
+		return
 	}
-	retagged := c.tagsPrevail(a, &messages.ListedFile{Path: f.Path, Row: f.Row}, f.Plain)
-	if retagged || !a.Request.ByMirror || f.Plain.SameContent(f.Row) {
-		return retagged
+	f.KeepsTags = c.tagsPrevail(a, &messages.ListedFile{Path: f.Path, Row: f.Row}, f.Plain)
+	if f.KeepsTags {
+		f.Stays = sameExceptMeta(f.Plain, f.Row) && maps.Equal(f.Plain.FixedMeta(), f.Row.FixedMeta())
+	} else if a.Request.ByMirror && !f.Plain.SameContent(f.Row) {
+		f.Stays = c.changedSinceMirrored(a, *f)
 	}
+}
+
+// changedSinceMirrored reports whether a plain file is not that of the current release.
+func (c *State) changedSinceMirrored(a *activation, f PlannedFile) bool {
 	// Any reader can make the mirror publish, so it replaces and deletes only what its previous release has written.
 	current := c.FindRelease(a.Request.Tenant, a.Request.Directory, model.LatestRelease)
 	return current != nil && !f.Plain.SameContent(
@@ -184,6 +224,7 @@ func (c *State) WritePlain(e core.Entry, tenant string, r *messages.Release, f P
 		return
 	}
 	row := c.SharedCopy(e, f.Row)
+	setMeta(row, f.meta())
 	row.ModifiedUnixMs = e.Cmd.ProposedUnixMs // tools that compare times must see a change
 	admitted := c.MustAdmitFile(e, namespace.CopyArrival(guard.Activate, tenant, r.Directory+f.Path, row))
 	c.AddVersion(e, admitted, f.Plain, row)
@@ -208,6 +249,12 @@ func (c *State) SharedCopy(e core.Entry, source *messages.FileRow) *messages.Fil
 	c.Renew(row, e.Index)
 	c.Share(row)
 	return row
+}
+
+// setMeta replaces the metadata of a SharedCopy that is not stored yet.
+func setMeta(row *messages.FileRow, meta map[string]string) {
+	row.Meta = meta
+	row.ChargedMetaBytes = uint64(quota.ChargeSharedMeta(meta))
 }
 
 // RowsToRemove returns by how many file rows RemoveFile changes their number.

@@ -41,8 +41,7 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 		c.Amend(namespace.FileKey(m.Tenant, dir+f.Path), row)
 	}
 	stored := c.SharedCopy(e, row)
-	stored.Meta = released.Meta
-	stored.ChargedMetaBytes = uint64(quota.ChargeSharedMeta(released.Meta))
+	setMeta(stored, released.Meta)
 	stored.Digests = stored.Digests.WithSHA256(f.Row.Digests.GetSha256()) // the plain file may lack it
 	if m.Restored != nil {                                                // so its ETags stay
 		stored.Version = f.Row.Version
@@ -90,14 +89,14 @@ func (c *State) replace(e core.Entry, a *activation, p PlannedFile) {
 func (c *State) planFile(a *activation, f *messages.ListedFile) PlannedFile {
 	plain := c.fileIn(a, a.Request.Directory, f)
 	p := PlannedFile{Path: f.Path, Row: f.Row, Plain: plain, Unchanged: SameFile(plain, f.Row)}
-	p.Stays = c.stays(a, p)
+	c.keepChanges(a, &p)
 	return p
 }
 
 // planRemoval is planFile for a plain file that the release lacks.
 func (c *State) planRemoval(a *activation, f *messages.ListedFile) PlannedFile {
 	p := PlannedFile{Path: f.Path, Plain: f.Row}
-	p.Stays = c.stays(a, p)
+	c.keepChanges(a, &p)
 	return p
 }
 

@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/data/pending"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/env"
 	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
@@ -79,7 +80,7 @@ func Apply(ctx context.Context, req Request) (*messages.Release, error) {
 	}
 	r, err := a.publish(ctx)
 	if err == nil {
-		a.free(context.WithoutCancel(ctx), references)
+		a.free(env.ForCleanup(ctx), references)
 	}
 	return r, err
 }
@@ -125,7 +126,7 @@ func (a *Draft) open(ctx context.Context) error {
 // discard removes the staged files of a commit that was not published, even if the client is gone.
 func (a *Draft) discard(ctx context.Context) {
 	if a.commit.From != "" {
-		_ = a.Releases.Discard(context.WithoutCancel(ctx), a.commit.From) // or else they expire
+		_ = a.Releases.Discard(env.ForCleanup(ctx), a.commit.From) // or else they expire
 	}
 }
 

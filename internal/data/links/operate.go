@@ -9,6 +9,7 @@ import (
 
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -110,7 +111,7 @@ func (s *Service) Add(ctx context.Context, asked *messages.LinkRow) (*messages.L
 	// The other cluster gets no Dial. Only the cluster that has one drives the link.
 	other := &messages.LinkRow{Scope: row.Scope, Terms: row.Terms, Peer: row.Scope.Founder}
 	if err := peer.change(ctx, &messages.ChangeLink{Kind: &messages.ChangeLink_Create{Create: other}}); err != nil {
-		_ = own.change(context.WithoutCancel(ctx), removal()) // if it stays, it shows as disconnected
+		_ = own.change(env.ForCleanup(ctx), removal()) // if it stays, it shows as disconnected
 		return nil, err
 	}
 	return s.Status(ctx, row.Scope.Name)

@@ -144,7 +144,8 @@ func TestDenials_HoldAReleaseThatCouldRemoveTheTagsOfAPlainFile(t *testing.T) {
 	record := release.NamePath("/m/", "v1")
 	e := &messages.LinkEntry{Path: record, Release: &messages.Release{}}
 	for _, tags := range []string{"", "class=secret"} {
-		plain := &messages.ListedFile{Path: "/m/f", Row: &messages.FileRow{Meta: map[string]string{model.MetaTags: tags}}}
+		row := &messages.FileRow{Meta: map[string]string{model.MetaTags: tags}}
+		plain := &messages.ListedFile{Path: "/m/f", Row: row}
 		s := New(Config{Cluster: &arrived{stored: []*messages.ListedFile{plain}}, Env: sequential{}})
 		for _, action := range []string{"s3:DeleteObjectTagging", "s3:PutObjectLegalHold"} {
 			denied, err := s.isDenied(t.Context(), refOf(served), denying(t, "m", action), e)

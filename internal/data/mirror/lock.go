@@ -9,6 +9,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/internal/data/multipart"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -48,7 +49,7 @@ func (d download) withLock(ctx context.Context, work func(context.Context) error
 				cancel(err)
 			}
 		}
-		ctx, cancel := d.m.env.Timeout(context.WithoutCancel(ctx), renewInterval)
+		ctx, cancel := d.m.env.Timeout(env.ForCleanup(ctx), renewInterval)
 		defer cancel()
 		// A term of 0 releases the lease.
 		_ = d.Lease(ctx, lockName, holder, 0) // otherwise it expires

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -98,7 +99,7 @@ func (u *Upload) CopyPart(
 	defer func() {
 		if err != nil {
 			// This frees their quota for a retry. If it fails, too, the pieces end with the upload.
-			_ = u.Remove(context.WithoutCancel(ctx), stored)
+			_ = u.Remove(env.ForCleanup(ctx), stored)
 		}
 	}()
 	for i, p := range pieces {

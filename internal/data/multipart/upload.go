@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -236,6 +237,7 @@ func (u *Upload) Leased(ctx context.Context, name string) (bool, error) {
 
 // Abort ends the upload with its parts. It returns ErrNoUpload if the upload has ended already.
 func (u *Upload) Abort(ctx context.Context) error {
+	ctx = env.WithoutClient(ctx) // it is also the cleanup after a client has left
 	_, err := u.change(ctx, &messages.ChangeMultipart{Action: messages.ChangeMultipart_ABORT})
 	return err
 }

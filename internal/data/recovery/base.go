@@ -121,7 +121,7 @@ func (s *sources) prefers(candidate, best *base) bool {
 // of a catalog can begin the same generation, and both leave their archives in the volumes. Their log indexes say
 // nothing about which one came later. The first directory that knows the fork of that generation decides.
 //
-// A catalog is also abandoned if it continues a data directory that was rolled back, and that then ran without its disks.
+// A catalog is also abandoned if it continues a data directory that was rolled back and then ran without its disks.
 func (s *sources) abandoned(b *base) bool {
 	for _, d := range s.dirs {
 		for _, disk := range d.disks {
@@ -396,7 +396,7 @@ func (b *base) apply(entry *messages.LogEntry) error {
 	if err != nil {
 		return err
 	}
-	// Each term begins with an empty entry. Otherwise the log was rolled back, and has continued apart from the journal.
+	// Each term begins with an empty entry. Otherwise the log was rolled back, and has parted from the journal.
 	if b.endsLog && cmd != nil && entry.Term != b.term {
 		return model.Errorf(model.CodeConflict, b.op, "the journal does not continue it at entry %d", entry.Index)
 	}

@@ -142,7 +142,7 @@ func (s Service) Publish(ctx context.Context, p Publication) (*messages.Release,
 func (s Service) Activate(
 	ctx context.Context, dir, ref string, ifCurrent *string, tags ...string,
 ) (*messages.Release, error) {
-	res, err := s.change(ctx, messages.ChangeRelease_ACTIVATE, dir,
+	res, err := s.changeHashing(ctx, messages.ChangeRelease_ACTIVATE, dir,
 		&messages.ChangeRelease{Name: ref, Tags: tags, Move: true, IfCurrent: ifCurrent})
 	return res.GetRelease(), err
 }
@@ -299,6 +299,7 @@ const discardSteps = 10
 
 // Discard ends a staging area. It succeeds if there is none. Most files of a large area are removed after it returns.
 func (s Service) Discard(ctx context.Context, staging string) error {
+	ctx = env.WithoutClient(ctx) // it is also the cleanup after a client has left
 	for range discardSteps {
 		res, err := s.change(ctx, messages.ChangeRelease_DISCARD, "", &messages.ChangeRelease{From: staging})
 		// Id is 1 while the area still exists.

@@ -148,13 +148,25 @@ func (s Service) hashFile(
 
 // publish sends a PUBLISH, and computes the hashes that the catalog finds missing.
 func (s Service) publish(ctx context.Context, dir string, m *messages.ChangeRelease) (*messages.CommandResult, error) {
+	return s.changeHashing(ctx, messages.ChangeRelease_PUBLISH, dir, m)
+}
+
+// changeHashing is change for a PUBLISH or an ACTIVATE. Either can also need the hash of a tagged plain file.
+func (s Service) changeHashing(
+	ctx context.Context, action messages.ChangeRelease_Action, dir string, m *messages.ChangeRelease,
+) (*messages.CommandResult, error) {
 	s.Hashes = cmp.Or(s.Hashes, &download.Hashes{})
 	for round := 0; ; round++ {
-		res, err := s.change(ctx, messages.ChangeRelease_PUBLISH, dir, proto.CloneOf(m))
+		res, err := s.change(ctx, action, dir, proto.CloneOf(m))
+		refusal, _ := errors.AsType[*model.Error](err)
 		if model.ReasonOf(err) != model.ReasonUnhashed || round == maxHashRounds {
 			return res, err
 		}
-		if err := s.hashAll(ctx, dir, m.From); err != nil {
+		from := m.From
+		if refusal.Details["directory"] == model.AsDirectory(dir) {
+			from = ""
+		}
+		if err := s.hashAll(ctx, dir, from); err != nil {
 			return nil, err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/data/multipart"
 	"tiercel/internal/data/pending"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -98,7 +99,7 @@ func (j *job) assemble(ctx context.Context, id pending.OID, size int64, spans []
 	}
 	defer func() {
 		if err != nil {
-			_ = u.Abort(context.WithoutCancel(ctx)) // frees the quota for a retry
+			_ = u.Abort(env.ForCleanup(ctx)) // frees the quota for a retry
 		}
 	}()
 	sum := sha256.New()

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -142,6 +143,10 @@ func parseRecipients(keys []string) ([]age.Recipient, []byte, error) {
 	recipients, err := age.ParseRecipients(strings.NewReader(text))
 	if err != nil {
 		return nil, nil, invalid("--recipient must be a public age key, which begins with age1; age-keygen makes one")
+	}
+	// This must fail before the first backup reserves the target for these keys.
+	if _, err := age.Encrypt(io.Discard, recipients...); err != nil {
+		return nil, nil, invalid("the keys of --recipient cannot be used together: %v", err)
 	}
 	return recipients, salted([]byte("tiercel backup salt\n"), []byte(text)), nil
 }

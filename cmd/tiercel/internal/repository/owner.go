@@ -121,5 +121,6 @@ func (c *creating) errOtherCluster(id string) error {
 
 func (c *creating) errOtherKeys() error {
 	return model.Errorf(model.CodeConflict, "", "the backups in %s were made with another key, or without "+
-		"one; use --recipient and --signing-key exactly as for the first of them, or use a new target", c.Name)
+		"one; use --recipient and --signing-key exactly as for the first of them, or use a new target. "+
+		"A first backup that has failed counts, too; if there is no backup, delete owner/ in the target", c.Name)
 }

@@ -38,7 +38,8 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 		case isRelease:
 			r.Kept++
 			r.Note("%s: another release is the current one or has its name or one of its refs, or it has lost its "+
-				"keep mark; that was kept. Check with 'tiercel release ls' whether it is back", describe(it.BackupEntry))
+				"keep mark; that was kept. Check with 'tiercel release ls' whether it is back",
+				describe(it.BackupEntry))
 			return
 		case f != nil && f.Attributes.Old():
 			r.Kept++

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -37,6 +38,7 @@ type bucket struct {
 	name, prefix string
 	limit        *rate.Limiter
 	reached      atomic.Bool // a request has succeeded, so a failure is no mistake in the address
+	damaged      sync.Map    // the names of the objects that ReadAt has found unreadable in part
 }
 
 func openBucket(location string, o Options, limit *rate.Limiter) (Target, error) {
@@ -212,7 +214,7 @@ func (b *bucket) ReadAt(ctx context.Context, name string, buf []byte, offset int
 	if len(buf) == 0 || offset < 0 || o.SetRange(offset, offset+int64(len(buf))-1) != nil {
 		return unreadable
 	}
-	err := b.transfer(ctx, func(ctx context.Context, moved func()) error {
+	read := func(ctx context.Context, moved func()) error {
 		body, info, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, o)
 		if code := minio.ToErrorResponse(err).Code; code == minio.NoSuchKey || code == minio.InvalidRange {
 			return unreadable
@@ -227,15 +229,30 @@ func (b *bucket) ReadAt(ctx context.Context, name string, buf []byte, offset int
 		}
 		_, err = io.ReadFull(&paced{body, ctx, b.limit, moved}, buf)
 		return err
+	}
+	_, damaged := b.damaged.Load(name)
+	err := b.transfer(ctx, func(ctx context.Context, moved func()) error {
+		err := read(ctx, moved)
+		if damaged && mayBeDamage(err) { // the search for its intact ranges must not wait minutes for each one
+			return fmt.Errorf("%w (%w)", unreadable, err)
+		}
+		return err
 	})
-	// A service can report a damaged object as an internal error, or break off its body. The listing only tests whether
-	// the service itself works; its result is not used.
-	if minio.ToErrorResponse(err).StatusCode == http.StatusInternalServerError || errors.Is(err, io.ErrUnexpectedEOF) {
+	// The listing only tests whether the service itself works; its result is not used.
+	if !damaged && mayBeDamage(err) {
 		if _, down := b.List(ctx, name); down == nil { // the service works, but keeps failing for this object
+			b.damaged.Store(name, true)
 			return fmt.Errorf("%w (%w)", unreadable, err)
 		}
 	}
 	return err
+}
+
+// mayBeDamage reports whether a read has failed as it does for a damaged object: with an internal error, or with a body
+// that breaks off.
+func mayBeDamage(err error) bool {
+	return minio.ToErrorResponse(err).StatusCode == http.StatusInternalServerError ||
+		errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // List implements Target.
