@@ -121,6 +121,6 @@ func (d *Data) checkCommitMark(fs vfs.FS) error {
 	}
 	return model.Errorf(model.CodeConflict, "open disk", "the disk is newer than this node's log, which lacks entry "+
 		"%d. If that lasts, the data directory was rolled back: stop all nodes, and run 'tiercel recover "+
-		"--discard-log' with all disks mounted. To give up the newer changes instead, delete volumes/commit-mark on "+
-		"the disk", mark.Index)
+		"--discard-log' with all disks mounted. Do not replace the disk, which may have the only copies",
+		mark.Index)
 }

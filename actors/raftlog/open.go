@@ -11,6 +11,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
+	"tiercel/cluster/restored"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/wal"
@@ -364,6 +365,12 @@ func (l *Log) startRaft(ctx *runtime.Context, start *startState) error {
 	l.conf = start.conf
 	l.committed = start.commitIndex
 	l.resumeSnapshots(ctx, start)
+	// A single node that has found no commit mark may have been rolled back, with its disks not mounted yet. If it used
+	// the same terms again, its new entries would pass for those of the marks.
+	if l.isSoleVoter() && !l.hasLearners() && start.commitMark == 0 && len(l.cfg.Identity().Disks) > 0 {
+		l.state.Term = new(restored.TermAbove(l.state.GetTerm(), ctx.Rand()))
+		l.state.Vote = nil
+	}
 	if err := l.fillStorage(start); err != nil {
 		return err
 	}

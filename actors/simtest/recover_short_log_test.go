@@ -126,6 +126,44 @@ func TestStory_DisksThatAreMountedAfterVotersWereRolledBackStayClosedAndAreRecov
 	p.recoverRolledBack()
 }
 
+// The node leads in the first term after its snapshot twice, unless it skips terms.
+func TestStory_ASingleNodeThatStartsWithoutItsDisksAfterARollbackLeavesThemClosed(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 6107, Nodes: 1, Disks: 2, Still: true})
+	h, world := p.host, p.story.world
+	require.Nil(t, p.put("/models/old", "old", nil).Error)
+	world.Run(3 * time.Second)
+	h.turnOff(false)
+	old := h.copyDisk()
+	p.comeBack(h)
+	require.Nil(t, p.put("/models/new", "new", nil).Error)
+	p.journaled()
+	world.Run(2 * time.Second)
+	marked := h.catalog.Applied()
+	h.turnOff(false)
+	h.node.ReplaceDisk(old.disk, old.incarnation)
+	h.index.close()
+	h.epoch, h.index, p.story.watch = model.Epoch{}, storedIndex{}, newWatched()
+	for _, d := range h.contentDisks() {
+		d.unmount()
+	}
+
+	h.turnOn()
+	require.True(t, world.RunUntil(func() bool { return p.story.master() != nil }, time.Minute))
+	for h.catalog.Applied() <= marked {
+		ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{
+			Header: p.header(), Tenant: clientTenant, Path: "/models/absent",
+		})
+	}
+	for _, d := range h.contentDisks() {
+		d.putBack()
+	}
+	world.Run(30 * time.Second)
+	for _, d := range h.contentDisks() {
+		require.Nil(t, d.volumes(), "%s is open", d.path)
+	}
+	p.recoverRolledBack()
+}
+
 // rolledBackVoters returns three stopped voters whose data directories have /models/old, and whose disks also have
 // /models/new.
 func rolledBackVoters(t *testing.T) *probe {

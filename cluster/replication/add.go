@@ -249,8 +249,12 @@ func (v *volume) mayOverwrite(d *Disk) string {
 	// be read: a drain can still move single fragments of such a volume. It may also be needed if the row of a coded
 	// volume comes from a recovered catalog, because the unlisted fragment may be longer than the row says. Until the
 	// master has swept the disk, it does not know of such copies.
-	needsUnlisted := !v.readable() || (v.coded() && v.row.Recovered)
+	// JudgeUnlisted also adopts a fragment if the volume has none to spare.
+	needsUnlisted := !v.readable() ||
+		(v.coded() && (v.row.Recovered || v.row.Tolerates((*messages.VolumeMember).Whole) <= 0))
 	switch {
+	case d.Adopting[v.row.Id]:
+		return "its older copy of the volume is being adopted"
 	case !needsUnlisted:
 		return ""
 	case d.Unswept:

@@ -96,7 +96,7 @@ type Verdict uint8
 const (
 	Delete Verdict = iota // nothing depends on it
 	Keep                  // it may be needed; a later sweep decides again
-	Adopt                 // the volume cannot be read without it
+	Adopt                 // the volume cannot be read without it, or has no fragment to spare
 )
 
 // Reach says which disks count when an unlisted copy is judged.
@@ -123,11 +123,15 @@ func JudgeUnlisted(
 	}
 	// Even a whole member has only the bytes up to SealedEnd, so it does not replace a longer copy of a cut volume.
 	hasLostEnd := lacksEnd(row) && r.End > row.SealedEnd
+	// With only k whole fragments, one bad block that nobody has noticed makes every rebuild fail.
+	hasFragment := func(m *messages.VolumeMember) bool { return m.Fragment == r.Fragment && whole(m) }
+	needed := row.Tolerates(whole) < 0 ||
+		(row.Scheme().Coded() && row.Tolerates(whole) == 0 && !slices.ContainsFunc(row.Members, hasFragment))
 	switch {
 	case !inUse, replaced && !hasLostEnd:
 		return Delete
-	// The volume is readable without the copy, or the cluster version has no such adoption, or the copy does not fit.
-	case row.Tolerates(whole) >= 0, cluster.GetClusterVersion() < model.Version02, !matches(row, r):
+	// The volume can do without the copy, or the cluster version has no such adoption, or the copy does not fit.
+	case !needed, cluster.GetClusterVersion() < model.Version02, !matches(row, r):
 		return Keep
 	}
 	return Adopt

@@ -96,9 +96,15 @@ func TestJudgeUnlisted_DeletesOnlyWhatAWorkingDiskHas(t *testing.T) {
 			w.row.SealedEnd, w.row.Lost = 50, []*messages.LostRange{{From: 50, To: 100}}
 		}, Keep},
 		"too few fragments remain": {coded, Adopt},
-		"its fragment is being rebuilt": {func(w *world) {
+		"no fragment is spare": {func(w *world) {
 			coded(w)
 			w.row.Members = append(w.row.Members, &messages.VolumeMember{Disk: "b", Verified: true, Fragment: 1})
+		}, Adopt},
+		"its fragment can be rebuilt despite a bad block": {func(w *world) {
+			w.row.Erasure, w.copy.Erasure = uint32(model.SchemeOf(2, 2)), uint32(model.SchemeOf(2, 2))
+			w.copy.Fragment = 2
+			w.row.Members = append(w.row.Members, &messages.VolumeMember{Disk: "b", Verified: true, Fragment: 1},
+				&messages.VolumeMember{Disk: "c", Verified: true, Fragment: 3})
 		}, Keep},
 	} {
 		w := world{

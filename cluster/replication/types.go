@@ -26,6 +26,8 @@ type Disk struct {
 	Unswept bool
 	// Unlisted has the volumes of which the last sweep found a copy on it that is no member.
 	Unlisted map[uint64]bool
+	// Adopting has those of them for which that sweep has proposed the adoption of the copy.
+	Adopting map[uint64]bool
 	// Spare is how many more bytes it takes from moves that free nothing; see placement.Spare.
 	Spare int64
 	// ClientBytes is the free space that jobs such as a rebalance must leave to clients: all beyond placement.JobRoom.

@@ -33,5 +33,6 @@ func (h *History) MarkReason(conf *raftpb.ConfState, inContact func(id uint64) b
 	return fmt.Sprintf("there is no master: the data directory of this node was rolled back, but its disks were not. "+
 		"They show that entry %d was committed, and no voter in contact has it. Start any voter that was not rolled "+
 		"back. Otherwise stop all nodes, and run 'tiercel recover --discard-log' with their data directories, which "+
-		"restores the changes from the disks", h.marked)
+		"restores the changes from the disks. If the cluster has been in use since the rollback, see recover.md first",
+		h.marked)
 }

@@ -290,7 +290,8 @@ func IsNew(fsys vfs.FS) (bool, error) {
 	}
 	// An interrupted first start may have written VERSION and nothing else.
 	if _, err = fsys.Stat(nodeFile); errors.Is(err, fs.ErrNotExist) {
-		return true, nil
+		_, err = fsys.Stat(spareNodeFile) // which is written only after node.yaml
+		return err != nil, nil
 	}
 	return false, files.Unavailable(err, "open data directory", "node.yaml cannot be read")
 }

@@ -314,6 +314,10 @@ func TestOpen_AcceptsTheSpareInPlaceOfADamagedNodeFile(t *testing.T) {
 	_, err = Open(fsys, strings.NewReader(someRandom), false)
 	require.ErrorContains(t, err, "copy node.spare.yaml to node.yaml")
 
+	require.NoError(t, fsys.Remove("node.yaml"))
+	isNew, err := IsNew(fsys)
+	require.NoError(t, err)
+	require.False(t, isNew)
 	require.NoError(t, fsys.Rename("node.spare.yaml", "node.yaml"))
 	d, err = Open(fsys, strings.NewReader(someRandom), false)
 	require.NoError(t, err)

@@ -374,6 +374,7 @@ func (r *Repair) disksForPlan(now time.Time) []replication.Disk {
 		_, d.Outdated = r.usageChangedAt[id] // a rebalance waits for its next report
 		d.Unswept = !r.swept(id, now)
 		if !d.Unswept {
+			d.Adopting = r.sweeps[id].adopting
 			d.Unlisted = r.sweeps[id].unlisted // the copies on it that no row lists, which a new one could overwrite
 		}
 		disks[i] = d

@@ -25,6 +25,7 @@ type sweep struct {
 	next        time.Time                         // not asked before
 	finishedAt  time.Time                         // when the first sweep of this disk finished
 	unlisted    map[uint64]bool                   // the volumes whose copy was no member in the last finished sweep
+	adopting    map[uint64]bool                   // those of them whose adoption it has proposed
 }
 
 // sweptPerTick limits the copies of the sweeps that begin in one tick, on average. With more than sweepEveryTicks times
@@ -74,7 +75,7 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 			}
 			*s = sweep{
 				next: now.Add(pause), finishedAt: cmp.Or(s.finishedAt, now), attachment: s.attachment,
-				unlisted: r.unlistedIn(disk, s),
+				unlisted: r.unlistedIn(disk, s), adopting: s.adopting,
 			}
 		case s.whole:
 		case s.request != 0 && now.Sub(s.requestedAt) < orderAgain.Get(ctx):
@@ -86,7 +87,7 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 		default:
 			*s = sweep{
 				reports: make(map[uint64]*messages.VolumeReport), before: r.verifiedOn(disk), finishedAt: s.finishedAt,
-				attachment: s.attachment, unlisted: s.unlisted,
+				attachment: s.attachment, unlisted: s.unlisted, adopting: s.adopting,
 			}
 			turn.at = turn.at.Add(time.Duration(len(s.before)) * r.cfg.ReconcileTick / sweptPerTick)
 			r.requestPage(ctx, disk, s, 0)
@@ -171,6 +172,7 @@ func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 // It reports whether an unreadable volume needs one of the copies.
 func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) (needed bool) {
 	r.reportAbsent(ctx, disk, s)
+	s.adopting = make(map[uint64]bool)
 	for _, id := range slices.Sorted(maps.Keys(s.reports)) {
 		report := s.reports[id]
 		row := r.rows[id]
@@ -207,6 +209,7 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) (ne
 		// The copy was a member once, and was replaced, for example while its disk was offline.
 		case m == nil:
 			if r.resolveUnlisted(ctx, disk, row, report) == replication.Adopt {
+				s.adopting[id] = true
 				needed = true
 			}
 		case m.Verified && s.before[id] != nil && s.before[id].ReplicaGen == m.ReplicaGen:

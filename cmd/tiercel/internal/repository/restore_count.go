@@ -77,8 +77,12 @@ func (r *restoring) noteLostRestrictions(it *item) {
 		return
 	}
 	if p, err := policy.Parse([]byte(saved.Policy), name); err != nil || p.HasDeny() {
+		advice := "restore the whole bucket with --overwrite"
+		if strings.HasPrefix(r.Backup.Scope().Prefix, it.Path) { // the backup has only a part of the bucket
+			advice = "set the saved policy yourself: " + saved.Policy
+		}
 		r.Note("warning: the saved policy of the bucket %s has a Deny, but its files return under the present "+
-			"settings; check those, or restore the whole bucket with --overwrite", name)
+			"settings; check those, or %s", name, advice)
 	}
 }
 

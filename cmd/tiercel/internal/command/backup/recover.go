@@ -11,6 +11,7 @@ import (
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/internal/atomicfile"
 	"tiercel/internal/data/recovery"
+	"tiercel/internal/platform"
 	"tiercel/store/vfs"
 )
 
@@ -191,6 +192,14 @@ func replacementDir(dir string, apply bool) (vfs.FS, error) {
 	if _, err := os.Stat(dir); os.IsNotExist(err) && !apply {
 		const anySeed = 1
 		return vfs.NewMemFS(anySeed), nil
+	}
+	return newDataDir("recover", dir)
+}
+
+// newDataDir opens or creates the directory for a new node.
+func newDataDir(op, dir string) (vfs.FS, error) {
+	if err := platform.CheckRootMayWrite(dir + "/."); err != nil {
+		return nil, model.Errorf(model.CodePermissionDenied, op, "%w", err)
 	}
 	return vfs.NewDirFS(dir)
 }

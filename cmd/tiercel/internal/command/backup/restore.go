@@ -74,7 +74,7 @@ func restoreCatalog(c *cli.Call, opt recovery.Options, backup, dir string) error
 	// NewDirFS creates a missing directory, so the check for that must come before it.
 	_, statErr := os.Stat(dir)
 	createdHere := os.IsNotExist(statErr)
-	fs, err := vfs.NewDirFS(dir)
+	fs, err := newDataDir("restore", dir)
 	if err != nil {
 		return err
 	}
