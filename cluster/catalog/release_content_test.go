@@ -474,7 +474,7 @@ func TestActivate_AppliesTheNewTagsOfAReleaseThatSucceedsItsParent(t *testing.T)
 func TestActivate_NeedsTheHashOfATaggedPlainFileThatMayHaveItsContent(t *testing.T) {
 	r := newRigAt(t, model.ClusterVersion)
 	r.publishedAgain("v1", "")
-	r.mustDo(r.put(llm+"w", 5))
+	r.mustDo(r.putUnhashed(llm+"w", 5))
 	r.mustDo(setMeta(llm+"w", 0, model.MetaTags, "class=secret"))
 	r.refusesFor(model.ReasonUnhashed, changeRelease(messages.ChangeRelease_ACTIVATE, llm, "v1"))
 }

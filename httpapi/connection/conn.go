@@ -53,9 +53,10 @@ type Conn struct {
 	once        sync.Once
 	closeErr    error
 
-	uploading atomic.Bool  // the handler needs a body from the socket, and has not returned
-	hungUpAt  time.Time    // when cancelAbandoned first saw the connection closed
-	began     atomic.Int64 // of the current request, in nanoseconds since processStart
+	uploading     atomic.Bool   // the handler needs a body from the socket, and has not returned
+	hungUpAt      time.Time     // when cancelAbandoned first saw the connection closed
+	began         atomic.Int64  // of the current request, in nanoseconds since processStart
+	sincePrevious time.Duration // from the previous request, or the accept, to the current one
 
 	downloading atomic.Bool // the current response has reached downloadBytes
 	tracked     atomic.Bool // by the Pacer
@@ -121,7 +122,8 @@ func (c *Conn) EndBody() {
 // BeginRequest records when the handler of a request has begun, and starts the measure of what is written.
 func (c *Conn) BeginRequest(now time.Time) {
 	if !c.Continued {
-		c.began.Store(int64(now.Sub(processStart)))
+		began := int64(now.Sub(processStart))
+		c.sincePrevious = time.Duration(began - c.began.Swap(began))
 	}
 	c.Continued = false
 	c.out.waited = 0

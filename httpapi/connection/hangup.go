@@ -34,6 +34,18 @@ func (c *Conn) Left() bool {
 	return mayBeOld && hungUp(c.Conn)
 }
 
+// shortestAttempt is the least time after which a client is expected to give a request up.
+const shortestAttempt = 5 * time.Second
+
+// AwaitDelayedClose precedes a change. If the connection was silent before the request, the network may have been cut.
+// The client's kernel then repeats only the first segment, and sends its close once that is acknowledged.
+func (c *Conn) AwaitDelayedClose() {
+	if c.owner.limits.TLS != nil && c.sincePrevious >= shortestAttempt {
+		c.sincePrevious = 0
+		awaitClose(c.Conn)
+	}
+}
+
 // processStart is the origin of the monotonic times in this file.
 var processStart = time.Now()
 

@@ -95,6 +95,7 @@ func passes(err error) bool {
 func (l *Listener) Admit(c net.Conn) *Conn {
 	wrapped := &Conn{Conn: c, owner: l}
 	now := time.Now()
+	wrapped.began.Store(int64(now.Sub(processStart)))
 	// The source of a balancer's connection is known only after its PROXY header; see Conn.identified.
 	if l.isBalancer(c.RemoteAddr()) {
 		wrapped.balancer = &balancerConn{Conn: c, identified: wrapped.identified}

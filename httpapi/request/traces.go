@@ -71,6 +71,7 @@ func (c *Call) withClient(ctx context.Context) context.Context {
 	if c.conn == nil || c.HTTP.IsGet() || c.HTTP.IsHead() {
 		return ctx
 	}
+	c.conn.AwaitDelayedClose()
 	return env.WithClient(ctx, c.conn)
 }
 

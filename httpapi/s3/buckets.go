@@ -116,6 +116,9 @@ func (r *request) createBucket() error {
 	if err := r.mayCreateWith(row); err != nil {
 		return err
 	}
+	if r.asksForLock() { // that takes two commands, and a retry would take a bucket without its lock for a success
+		r.ctx = env.WithoutClient(r.ctx)
+	}
 	err = buckets.Create(r.ctx, r.Store, r.Tenant, r.bucket, row)
 	// Also after an error, because the command may have been applied.
 	r.Buckets.drop(bucketID{r.Tenant, r.bucket})
@@ -123,7 +126,6 @@ func (r *request) createBucket() error {
 		return errBucketExists.With("BucketName", r.bucket)
 	}
 	if err == nil {
-		r.ctx = env.WithoutClient(r.ctx) // a retry would take a bucket without its lock for a success
 		err = r.lockNewBucket()
 	}
 	if err == nil {

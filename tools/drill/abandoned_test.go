@@ -35,7 +35,7 @@ func TestFailover_ANodeThatResumesDropsTheRequestsThatItsClientsHaveAbandoned(t 
 		return resp.StatusCode
 	}
 
-	for _, abandoned := range [][2]string{{http.MethodDelete, ""}, {http.MethodPut, "old"}, {http.MethodPut, "expecting"}} {
+	for _, abandoned := range [][2]string{{"DELETE", ""}, {"PUT", "old"}, {"PUT", "expecting"}} {
 		// This leaves an open connection. A paused node could not complete the handshake of a new one.
 		via := paused.Client()
 		require.Equal(t, http.StatusOK, send(procs.Timeout, via, paused, http.MethodPut, "first")/100*100)

@@ -37,7 +37,7 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 		switch {
 		case isRelease:
 			r.Kept++
-			r.Note("%s: another release is the current one or has its name or one of its refs, or it has lost its "+
+			r.Note("%s: another release has its name or one of its refs or is the current one, or it has lost its "+
 				"keep mark; that was kept. Check with 'tiercel release ls' whether it is back",
 				describe(it.BackupEntry))
 			return
