@@ -424,7 +424,7 @@ func TestActivate_KeepsTheTagsOfAPlainFileThatHasGotOtherAttributes(t *testing.T
 // publishedAgain uploads the same content each time, with tags unless they are empty, and publishes it.
 func (r *rig) publishedAgain(name, tags string) {
 	from := r.staging(llm)
-	put := r.put(from+"w", 5)
+	put := r.put(from+"w", 10)
 	put.GetPutFile().File.Digests = &messages.Digests{Sha256: make([]byte, 32)}
 	r.mustDo(put)
 	if tags != "" {
@@ -474,7 +474,32 @@ func TestActivate_AppliesTheNewTagsOfAReleaseThatSucceedsItsParent(t *testing.T)
 func TestActivate_NeedsTheHashOfATaggedPlainFileThatMayHaveItsContent(t *testing.T) {
 	r := newRigAt(t, model.ClusterVersion)
 	r.publishedAgain("v1", "")
-	r.mustDo(r.putUnhashed(llm+"w", 5))
+	r.mustDo(r.putUnhashed(llm+"w", 10))
 	r.mustDo(setMeta(llm+"w", 0, model.MetaTags, "class=secret"))
 	r.refusesFor(model.ReasonUnhashed, changeRelease(messages.ChangeRelease_ACTIVATE, llm, "v1"))
+}
+
+func TestActivate_SendsAFileThatKeepsItsTagsOverALink(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	a.publishedAgain("v1", "")
+	shipReleases(a, b)
+	plain := func(r *rig) *messages.FileRow { return r.c.Version("default", llm+"w", 0) }
+	a.mustDo(setMeta(llm+"w", 0, model.MetaTags, "scan=infected"))
+	row := plain(a)
+	a.mustDo(&messages.Command{Kind: &messages.Command_ComposeFile{ComposeFile: &messages.ComposeFile{
+		OwnVersion: row.Version, File: &messages.FileAttributes{
+			Tenant: "default", Path: llm + "w", ContentType: "text/other", Meta: row.Meta, Tier: row.Tier,
+			SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, Digests: row.Digests,
+		},
+	}}})
+	shipReleases(a, b)
+	require.Equal(t, "text/other", plain(b).ContentType)
+
+	a.mustDo(changeRelease(messages.ChangeRelease_ACTIVATE, llm, "v1"))
+	shipReleases(a, b)
+	deliver(a.queued(messages.LinkQueue_LINK_COPY, 0), a, b)
+	for _, r := range []*rig{a, b} {
+		assert.Equal(t, "scan=infected", plain(r).Meta[model.MetaTags])
+		assert.Empty(t, plain(r).ContentType)
+	}
 }
