@@ -145,7 +145,7 @@ func (d *endurance) configure() {
 		"encoding set /datasets --compress",
 		"encoding set " + restingCoded + " --erasure 4+2 --per-host 2 --encrypt",
 		fmt.Sprint("lifecycle set ", restingFiller, " --expire-after ", 3*keptFor),
-		"feed set / --max-bytes 256MiB",
+		"feed set / --max-size 256MiB",
 		fmt.Sprint("versioning enable /history --keep ", keptFor),
 		fmt.Sprint("lock enable /locked --mode compliance --for ", keptFor),
 		"lifecycle set /locked --keep-versions 1s",
