@@ -54,10 +54,15 @@ func (l Limits) Decode(data []byte, m proto.Message) error {
 // up to the library's default depth, and then wrapped their values in commands and rows.
 const storedDepth = 2 * protowire.DefaultRecursionLimit
 
+var storedOptions = proto.UnmarshalOptions{RecursionLimit: storedDepth}
+
 // DecodeStored decodes bytes that this cluster has written: a log entry, a row, or the state of Raft. They have passed
 // Limits on their way in. Stricter limits here would stop every voter at an entry that is already committed.
 func DecodeStored(data []byte, m proto.Message) error {
-	return proto.UnmarshalOptions{RecursionLimit: storedDepth}.Unmarshal(data, m)
+	if row, ok := m.(*FileRow); ok {
+		return decodeFileRow(data, row)
+	}
+	return storedOptions.Unmarshal(data, m)
 }
 
 // Measure checks data against the limits, as an encoding of the type of m. It returns an estimate of the memory that

@@ -193,8 +193,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 	c.Session.BeginWait(admission.Writing, silent)
 	defer c.Session.EndWait(admission.Writing)
 	wait := c.owner.limits.CrowdedStallTimeout
-	for {
-		start := time.Now()
+	for start := silent; ; start = time.Now() {
 		discarded := c.discarded.Load()
 		// arm is about to set a new deadline. Note the send queue, to tell at that deadline whether the client has
 		// read.

@@ -3,6 +3,7 @@ package parse
 import (
 	"bytes"
 	"encoding/hex"
+	"strings"
 
 	"tiercel/cluster/model"
 )
@@ -41,8 +42,22 @@ func DecodePath(raw []byte, check func(string) error) (string, error) {
 		return "", BadTarget("the path has %d bytes as written; at most %d are allowed once decoded", len(raw),
 			model.MaxPathBytes)
 	}
-	var buf [model.MaxPathBytes]byte
-	out := buf[:0]
+	path, err := unescapePath(raw)
+	if err == nil {
+		err = check(path)
+	}
+	if err != nil {
+		return "", err
+	}
+	return path, nil
+}
+
+func unescapePath(raw []byte) (string, error) {
+	if bytes.IndexByte(raw, '%') < 0 {
+		return string(raw), nil
+	}
+	var path strings.Builder
+	path.Grow(len(raw))
 	for i := 0; i < len(raw); i++ {
 		b := raw[i]
 		if b == '%' {
@@ -52,13 +67,9 @@ func DecodePath(raw []byte, check func(string) error) (string, error) {
 			}
 			i += 2
 		}
-		out = append(out, b)
+		path.WriteByte(b)
 	}
-	path := string(out)
-	if err := check(path); err != nil {
-		return "", err
-	}
-	return path, nil
+	return path.String(), nil
 }
 
 // unescape reads the escape %XX at the start of s.
