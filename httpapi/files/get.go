@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -184,17 +185,29 @@ func sendVersion(c *request.Call, ctx context.Context, src *download.Source, con
 	return sendStream(c, ctx, src, spans)
 }
 
-// sendSmall reads a whole file into the response's buffer.
+// smallBody holds a small file until its response is sent. Unlike the buffer of a connection, the one that the previous
+// response has released is usually still in the processor's cache.
+type smallBody [request.SmallFileBytes]byte
+
+var smallBodies = sync.Pool{New: func() any { return new(smallBody) }}
+
+type smallBodyKey struct{}
+
+// Close implements io.Closer. fasthttp closes the values of a request after it has sent the response.
+func (b *smallBody) Close() error {
+	smallBodies.Put(b)
+	return nil
+}
+
+// sendSmall answers with a whole file from memory.
 func sendSmall(c *request.Call, ctx context.Context, src *download.Source) error {
-	resp := &c.HTTP.Response
-	// Take the response's pooled buffer, so that the content is not copied again.
-	buf := resp.SwapBody(nil)
+	buf := smallBodies.Get().(*smallBody)
 	content, err := src.ReadAll(ctx, buf[:0])
 	if err != nil {
-		resp.SwapBody(buf[:0])
 		return err
 	}
-	resp.SwapBody(content)
+	c.HTTP.SetUserValue(smallBodyKey{}, buf)
+	c.HTTP.Response.SetBodyRaw(content)
 	fileHeaders(c, src.Row, true)
 	return nil
 }

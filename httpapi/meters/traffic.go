@@ -24,12 +24,11 @@ type Counter struct {
 	longest   time.Duration
 }
 
-// Answered counts a request whose answer begins now.
-func (r *Counter) Answered(status int, start time.Time) {
+// Answered counts a request whose answer begins after took.
+func (r *Counter) Answered(status int, took time.Duration) {
 	if r == nil {
 		return
 	}
-	took := time.Since(start)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.durations[history.Bucket(took)]++

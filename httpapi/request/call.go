@@ -181,15 +181,16 @@ func (c *Call) end() {
 	if c.Route.protocol != nil {
 		c.Route.Metrics.CountXMLError(&c.HTTP.Response)
 	}
+	took := time.Since(c.Start)
 	if !c.withdrawn {
-		c.Env.counterOf(c.Route).Answered(c.HTTP.Response.StatusCode(), c.Start)
+		c.Env.counterOf(c.Route).Answered(c.HTTP.Response.StatusCode(), took)
 		c.HTTP.Response.Header.SetCanonical(render.HeaderRequestID, c.RequestID)
 		c.leaveBody()
 		c.closeIfOverloaded()
 		c.Env.closeIfStopping(c.HTTP)
 	}
 	if !c.withdrawn && !c.Streaming {
-		c.Route.Metrics.Observe(c.HTTP.Response.StatusCode(), time.Since(c.Start))
+		c.Route.Metrics.Observe(c.HTTP.Response.StatusCode(), took)
 	}
 }
 

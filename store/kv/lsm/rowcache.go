@@ -3,11 +3,12 @@ package lsm
 import (
 	"hash/maphash"
 	"sync/atomic"
+	"unsafe"
 )
 
 const (
 	maxCachedRowBytes = 448  // of key and value
-	rowSlotBytes      = 1024 // a slot with two such rows
+	rowSlotBytes      = 1280 // a slot with two such rows
 	maxRowSlots       = 1 << 14
 )
 
@@ -31,9 +32,22 @@ type cachedRow struct {
 	key, value string
 	found      bool
 	version    uint64
+	// The key and the value are here if they fit, as those of most files do. A hit then follows one pointer less, to
+	// memory that is rarely in the processor's cache. The size makes a row three cache lines.
+	inline [144]byte
 }
 
-// newRowCache returns a cache that adds about an eighth to Pebble's, and at most about 16 MiB.
+// newCachedRow copies key and value, because they may be parts of large strings.
+func newCachedRow(key, value string, found bool, version uint64) *cachedRow {
+	r := &cachedRow{found: found, version: version}
+	pair := append(append(r.inline[:0], key...), value...)
+	text := unsafe.String(unsafe.SliceData(pair), len(pair)) // pair is never written again
+	r.key = text[:len(key)]
+	r.value = text[len(key):]
+	return r
+}
+
+// newRowCache returns a cache that adds about an eighth to Pebble's, and at most about 20 MiB.
 func newRowCache(cacheBytes int64) rowCache {
 	return rowCache{maphash.MakeSeed(), make([]rowSlot, max(1, min(cacheBytes/8/rowSlotBytes, maxRowSlots)))}
 }
@@ -63,8 +77,7 @@ func (c *rowCache) get(key string, version uint64, read func() (string, bool)) (
 	value, found = read()
 	// The new row takes the first place of the slot, and moves the previous one to the second.
 	if s.missed.Swap(hash) == hash && len(key)+len(value) <= maxCachedRowBytes {
-		pair := key + "\x00" + value // a copy, because key may be part of a large string
-		s.rows[1].Store(s.rows[0].Swap(&cachedRow{pair[:len(key)], pair[len(key)+1:], found, version}))
+		s.rows[1].Store(s.rows[0].Swap(newCachedRow(key, value, found, version)))
 	}
 	return value, found
 }
