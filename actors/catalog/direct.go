@@ -26,7 +26,8 @@ type Direct struct {
 // sharedView is closed by its last user.
 type sharedView struct {
 	*rules.View
-	users atomic.Int32
+	users      atomic.Int32
+	placements placementCache
 }
 
 func (v *sharedView) release() {
@@ -101,7 +102,7 @@ func (d *Direct) Stat(m *messages.Stat) (reply *messages.StatReply) {
 	if v == nil || v.Applied() < max(index, newest) {
 		return nil
 	}
-	if v.Read(func(r *rules.ViewReader) { reply = files{r}.stat(m) }) != nil {
+	if v.Read(func(r *rules.ViewReader) { reply = files{r}.stat(m, &v.placements) }) != nil {
 		return nil // the actor meets the same failure, and handles it
 	}
 	// If the master is lost later, the gateway must not answer from an older index than this reply has.

@@ -51,7 +51,7 @@ func (c files) answer(item *messages.LookupItem) *messages.LookupAnswer {
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Query{Query: reply}}
 	}
 	if m := item.GetStat(); m != nil {
-		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Stat{Stat: c.stat(m)}}
+		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Stat{Stat: c.stat(m, nil)}}
 	}
 	return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Manifest{Manifest: c.manifest(item.GetManifest())}}
 }
@@ -62,7 +62,8 @@ func (c files) wantsOneCopy(v *messages.VolumeRow) bool {
 	return tier.WantedOf(v, cluster.GetTiers(), int(cluster.GetReplicationFactor())) == 1
 }
 
-func (c files) stat(m *messages.Stat) *messages.StatReply {
+// stat answers a Stat. known belongs to the view that c reads, and may be nil.
+func (c files) stat(m *messages.Stat, known *placementCache) *messages.StatReply {
 	reply := &messages.StatReply{Header: messages.ReplyHeader(m.Header), Applied: c.cat.Applied()}
 	row := c.cat.Version(m.Tenant, m.Path, m.VersionId)
 	if row == nil || row.DeleteMarker {
@@ -78,9 +79,10 @@ func (c files) stat(m *messages.Stat) *messages.StatReply {
 		if row.Manifest != 0 {
 			extents = c.cat.Manifest(row.Manifest, 0, int(row.ManifestExtents))
 		}
-		reply.Volumes = c.volumesOf(extents)
-		reply.Away = c.away(reply.Volumes)
-		reply.Locations = c.locations(reply.Volumes)
+		p := c.placementOf(extents, known)
+		reply.Volumes = p.volumes
+		reply.Away = p.away
+		reply.Locations = p.locations
 	}
 	if m.WithVolumes {
 		reply.Faults = c.loggedFaults(reply.Volumes)

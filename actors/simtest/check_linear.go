@@ -1,9 +1,9 @@
 package simtest
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -31,7 +31,7 @@ func checkLinear(history []operation) []string {
 			// A read without a result constrains nothing. A write without one stays, because it may have taken effect.
 			return o.in.group != g || refusedForGood(o.out) || (o.in.kind == opGet && o.out.unknown)
 		})
-		slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.call, b.call) })
+		sort.SliceStable(ops, func(i, j int) bool { return ops[i].call < ops[j].call })
 		if !newOrderSearch(ops).run() {
 			bad = append(bad, fmt.Sprintf("linearizability of %s and %s: no order explains\n%s",
 				pathOf(g, 0), pathOf(g, 1), formatHistory(ops)))

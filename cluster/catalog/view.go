@@ -39,12 +39,19 @@ func (v *View) Close() { v.rows.Close() }
 // viewReaders saves a third of the bytes that a small GET would allocate.
 var viewReaders = sync.Pool{New: func() any { return new(ViewReader) }}
 
+// keptScratchBytes is the largest buffer for decoding that a pooled reader keeps. It holds most file rows.
+const keptScratchBytes = 1 << 10
+
 // Read calls fn with a reader for one goroutine, which fn must not keep. If it returns an error, what fn has read is
 // not valid.
 func (v *View) Read(fn func(*ViewReader)) error {
 	r := viewReaders.Get().(*ViewReader)
 	defer func() {
+		scratch := r.state.Scratch
 		*r = ViewReader{}
+		if cap(scratch) <= keptScratchBytes {
+			r.state.Scratch = scratch
+		}
 		viewReaders.Put(r)
 	}()
 	r.view = v

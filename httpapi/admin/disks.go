@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"path"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -45,7 +46,7 @@ func DisksOf(w *messages.WorkerInfo) []api.Disk {
 		}
 		disks = append(disks, a)
 	}
-	slices.SortStableFunc(disks, func(a, b api.Disk) int { return cmp.Compare(a.Path, b.Path) })
+	sort.SliceStable(disks, func(i, j int) bool { return disks[i].Path < disks[j].Path })
 	return disks
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -29,8 +30,8 @@ func workersOf(list []api.Worker) []worker {
 	for i := range list {
 		out[i].Worker = list[i]
 	}
-	slices.SortStableFunc(out, func(a, b worker) int {
-		return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Name, b.Name))
+	sort.SliceStable(out, func(i, j int) bool {
+		return cmp.Or(cmp.Compare(out[i].Host, out[j].Host), cmp.Compare(out[i].Name, out[j].Name)) < 0
 	})
 	return out
 }
