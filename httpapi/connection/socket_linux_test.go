@@ -61,7 +61,10 @@ func writeToFull(t *testing.T, stall time.Duration, taking bool) error {
 
 	limits := backend.Config{StallTimeout: stall, MinBytesPerSecond: 1}.WithDefaults()
 	own := &Conn{Conn: below, owner: NewListener(nil, &limits, meters.New(prometheus.NewRegistry()), nil)}
+	// A full socket can take a few more bytes later, for example after a window probe. It never takes this many.
+	content := make([]byte, 64<<20)
 	if taking {
+		content = content[:10]
 		// Once the write waits; far less than a third in the time it is given.
 		go func() {
 			for err := error(nil); err == nil; { // until the connection is closed
@@ -70,9 +73,9 @@ func writeToFull(t *testing.T, stall time.Duration, taking bool) error {
 			}
 		}()
 	}
-	n, err := own.Write([]byte("0123456789"))
+	n, err := own.Write(content)
 	if err == nil {
-		assert.Equal(t, 10, n)
+		assert.Len(t, content, n)
 	}
 	return err
 }
