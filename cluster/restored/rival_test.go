@@ -11,7 +11,8 @@ import (
 // committedUpTo returns the report of a member whose log ends with a committed entry.
 func committedUpTo(member uint64, end logconf.Position) *frame {
 	return &frame{
-		From: member, Term: end.Term, Last: end.Index, LastTerm: end.Term, Committed: end.Index, CommittedTerm: end.Term,
+		From: member, Term: end.Term, Last: end.Index, LastTerm: end.Term,
+		Committed: end.Index, CommittedTerm: end.Term,
 	}
 }
 
