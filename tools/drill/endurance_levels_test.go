@@ -19,16 +19,14 @@ import (
 // levelsJudgedFrom is the shortest run in which the first quarter covers the warm-up.
 const levelsJudgedFrom = 30 * time.Minute
 
-// levels are the metrics that must level off. Each may grow by a tenth plus its slack.
+// levels must level off. Each may grow by a tenth plus its slack.
 var levels = []struct {
-	title, metric string
-	unit, slack   float64
-}{
-	{"heap MiB", "go_memstats_next_gc_bytes", 2 * mib, 8}, // the collector's goal is twice the live heap
-	{"RSS MiB", "process_resident_memory_bytes", mib, 48},
-	{"goroutines", "go_goroutines", 1, 20},
-	{"open files", "process_open_fds", 1, 15},
-}
+	title string
+	slack float64
+}{{"heap MiB", 8}, {"RSS MiB", 48}, {"goroutines", 20}, {"other files", 15}}
+
+// lastingSamples is the number of samples in a row, usually minutes, after which a read handle is not temporary.
+const lastingSamples = 4
 
 // growth compares the medians of the second and the last quarter of the samples.
 func growth(samples []float64, slack float64) error {
@@ -41,7 +39,8 @@ func growth(samples []float64, slack float64) error {
 // watched is a node that runs from the upgrade to the end.
 type watched struct {
 	cluster *secureCluster
-	samples map[string][]float64 // by metric
+	samples [][]float64 // each in the order of levels
+	files   [][]descriptor
 	table   string
 }
 
@@ -60,27 +59,60 @@ func (w *watched) sample(d *endurance, after string) {
 		text, err = w.cluster.get(n.url()+"/metrics", w.cluster.token)
 		return err
 	})
-	w.table += fmt.Sprintf("\n%7.1f", time.Since(d.began).Minutes())
-	for _, l := range levels {
-		match := regexp.MustCompile(`(?m)^` + l.metric + ` (.+)$`).FindSubmatch(text)
-		require.NotNil(d.t, match, l.metric)
+	metric := func(name string) float64 {
+		match := regexp.MustCompile(`(?m)^` + name + ` (.+)$`).FindSubmatch(text)
+		require.NotNil(d.t, match, name)
 		value, err := strconv.ParseFloat(string(match[1]), 64)
 		require.NoError(d.t, err)
-		w.samples[l.metric] = append(w.samples[l.metric], value/l.unit)
-		w.table += fmt.Sprintf("%12.0f", value/l.unit)
+		return value
 	}
-	w.table += "  " + after
+	readHandles, others := w.sampleFiles(d)
+	sample := []float64{
+		metric("go_memstats_next_gc_bytes") / 2 / mib, // the collector's goal is twice the live heap
+		metric("process_resident_memory_bytes") / mib, metric("go_goroutines"), float64(others),
+	}
+	w.samples = append(w.samples, sample)
+	w.table += fmt.Sprintf("\n%7.1f", time.Since(d.began).Minutes())
+	for _, value := range sample {
+		w.table += fmt.Sprintf("%13.0f", value)
+	}
+	w.table += fmt.Sprintf("%13d%13d  %s", readHandles, n.countVolumes(), after)
+}
+
+// sampleFiles saves the list of the node's open files, and counts them.
+func (w *watched) sampleFiles(d *endurance) (readHandles, others int) {
+	n, list := w.cluster.nodes[0], []byte(nil)
+	open := openFiles(d.t, n.cmd.Process.Pid)
+	for _, f := range open {
+		list = fmt.Appendf(list, "%+v\n", f)
+		if _, isReadHandle := f.disk(); isReadHandle {
+			readHandles++
+		}
+	}
+	file := fmt.Sprintf("%s-files-%.0fm.txt", n.host, time.Since(d.began).Minutes())
+	require.NoError(d.t, os.WriteFile(filepath.Join(d.evidence, file), list, 0o600))
+	w.files = append(w.files, open)
+	return readHandles, len(open) - readHandles
 }
 
 func (w *watched) report(t *testing.T, judge bool) {
 	host, titles := w.cluster.nodes[0].host, " minute"
-	for _, l := range levels {
-		titles += fmt.Sprintf("%12s", l.title)
+	for i, l := range levels {
+		titles += fmt.Sprintf("%13s", l.title)
+		var column []float64
+		for _, sample := range w.samples {
+			column = append(column, sample[i])
+		}
 		if judge {
-			assert.NoError(t, growth(w.samples[l.metric], l.slack), "%s of %s", l.title, host)
+			assert.NoError(t, growth(column, l.slack), "%s of %s", l.title, host)
 		}
 	}
-	t.Logf("%s:\n%s  after%s", host, titles, w.table)
+	for end := lastingSamples; end <= len(w.files); end++ {
+		if !assert.NoError(t, checkReadHandles(w.files[end-lastingSamples:end]...), "%s, sample %d", host, end) {
+			break
+		}
+	}
+	t.Logf("%s:\n%s read handles      volumes  after%s", host, titles, w.table)
 }
 
 func TestEndurance_ALeakDoesNotLevelOff(t *testing.T) {

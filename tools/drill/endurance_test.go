@@ -73,7 +73,7 @@ func TestEndurance_UnderFaultsNothingIsLostAndNothingLeaks(t *testing.T) {
 	d.program = next
 	d.stabilize("the upgrade")
 
-	nodes := []*watched{{d.east, map[string][]float64{}, ""}, {d.west, map[string][]float64{}, ""}}
+	nodes := []*watched{{cluster: d.east}, {cluster: d.west}}
 	defer func() {
 		for _, w := range nodes {
 			w.report(t, length >= levelsJudgedFrom && !t.Failed())
