@@ -89,10 +89,14 @@ func (x *FileRow) consumeCommonField(data []byte) int {
 			return -1
 		}
 		x.ContentType = string(f.bytes)
+	case 11<<3 | asVarint:
+		x.TierAsked = uint32(f.number)
 	case 17<<3 | asVarint:
 		x.AgesFromMs = f.number
 	case 25<<3 | asVarint:
 		x.LoggedAt = f.number
+	case 51<<3 | asVarint:
+		x.ChargedBytes = f.number
 	default:
 		return -1
 	}

@@ -88,7 +88,8 @@ func (d *Direct) Published() uint64 {
 	return max(d.newest.Load(), d.shown.Load()) // a view can be read just before newest is raised
 }
 
-// Stat returns the reply that the gateway would give, or nil if the caller must send m to the gateway.
+// Stat returns the reply that the gateway would give, without its header, or nil if the caller must send m to the
+// gateway.
 func (d *Direct) Stat(m *messages.Stat) (reply *messages.StatReply) {
 	index := d.readIndex.Load()
 	newest := d.newest.Load()

@@ -51,7 +51,9 @@ func (c files) answer(item *messages.LookupItem) *messages.LookupAnswer {
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Query{Query: reply}}
 	}
 	if m := item.GetStat(); m != nil {
-		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Stat{Stat: c.stat(m, nil)}}
+		reply := c.stat(m, nil)
+		reply.Header = messages.ReplyHeader(m.Header)
+		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Stat{Stat: reply}}
 	}
 	return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Manifest{Manifest: c.manifest(item.GetManifest())}}
 }
@@ -62,9 +64,9 @@ func (c files) wantsOneCopy(v *messages.VolumeRow) bool {
 	return tier.WantedOf(v, cluster.GetTiers(), int(cluster.GetReplicationFactor())) == 1
 }
 
-// stat answers a Stat. known belongs to the view that c reads, and may be nil.
+// stat answers a Stat, without a header. known belongs to the view that c reads, and may be nil.
 func (c files) stat(m *messages.Stat, known *placementCache) *messages.StatReply {
-	reply := &messages.StatReply{Header: messages.ReplyHeader(m.Header), Applied: c.cat.Applied()}
+	reply := &messages.StatReply{Applied: c.cat.Applied()}
 	row := c.cat.Version(m.Tenant, m.Path, m.VersionId)
 	if row == nil || row.DeleteMarker {
 		reply.Error = messages.FromError(c.missing(m, row))

@@ -46,6 +46,7 @@ type Conn struct {
 	Taken       int64 // bytes of that body that have come out of its framing
 	armed       bool  // the read deadline is ours
 	in, out     transfer
+	readBy      readDeadline  // of fasthttp
 	discarded   atomic.Int64  // bytes of bodies that no handler read
 	discardDone chan struct{} // closed when DiscardInBackground is done; nil if it was not called
 	sawBytes    atomic.Bool
@@ -137,10 +138,14 @@ func (c *Conn) Read(p []byte) (int, error) {
 		from = c.balancer
 	}
 	if !c.pacing {
+		if err := c.readBy.apply(c.Conn.SetReadDeadline); err != nil {
+			return 0, err
+		}
 		n, err := from.Read(p)
 		c.received(n)
 		return n, err
 	}
+	c.readBy = readDeadline{}
 	c.uploading.Store(true)
 	silent := time.Now() // since then the client has sent nothing
 	c.Session.BeginWait(admission.Reading, silent)

@@ -154,7 +154,7 @@ func noActor(err error) bool { return model.ReasonOf(err) == live.NoActor }
 // Without a master it answers from this node's catalog, which may be out of date: the reply is marked unchecked, and if
 // the file is not there the error is no_master, because the file may exist.
 func (c *Client) Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error) {
-	return c.stat(ctx, &messages.Stat{Header: &messages.Header{}, Tenant: tenant, Path: path, WithVolumes: withVolumes})
+	return c.stat(ctx, &messages.Stat{Tenant: tenant, Path: path, WithVolumes: withVolumes})
 }
 
 // statChecked is Stat for a write that depends on the answer: it waits for a master.
@@ -167,6 +167,9 @@ func (c *Client) stat(ctx context.Context, msg *messages.Stat) (r *messages.Stat
 		barrier.Record(ctx, msg, r)
 		err = r.Error.Err("stat")
 	} else {
+		if msg.Header == nil { // it is larger than the rest, and a direct lookup needs none
+			msg.Header = &messages.Header{}
+		}
 		r, err = consult[*messages.StatReply](ctx, c, "stat", msg)
 	}
 	// The reply may name the members of the file's volumes, which saves the following read a lookup. The cluster
