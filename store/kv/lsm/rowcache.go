@@ -41,7 +41,7 @@ type cachedRow struct {
 func newCachedRow(key, value string, found bool, version uint64) *cachedRow {
 	r := &cachedRow{found: found, version: version}
 	pair := append(append(r.inline[:0], key...), value...)
-	text := unsafe.String(unsafe.SliceData(pair), len(pair)) // pair is never written again
+	text := unsafe.String(unsafe.SliceData(pair), len(pair)) //nolint:gosec // pair is never written again
 	r.key = text[:len(key)]
 	r.value = text[len(key):]
 	return r
