@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -199,5 +200,21 @@ func TestLog_ReplacesABadSnapshotThatTheMajorityDependsOn(t *testing.T) {
 			r.until("it is offered the same snapshot for ever", func() bool { return lagging.applied(last) })
 			assert.Equal(t, first, m.wal.First(), "the previous snapshot has lost its entries")
 		})
+	}
+}
+
+// Other actors do not know when the log has restarted, so any message can arrive before its files are open.
+func TestLog_AcceptsEveryMessageBeforeItIsOpen(t *testing.T) {
+	for kind := range protoregistry.GlobalTypes.RangeMessages {
+		if kind.Descriptor().FullName().Parent() != "tiercel.v1" {
+			continue
+		}
+		r := newRig(t, 1, 1, 1)
+		m := r.members[0]
+		r.until("the node has started", func() bool { return m.log != nil })
+		require.Nil(t, m.log.wal)
+		m.ask(kind.New().Interface())
+		r.until("the log has opened", func() bool { return m.log.wal != nil })
+		assert.NotContains(t, r.logged.String(), "panicked", kind.Descriptor().Name())
 	}
 }

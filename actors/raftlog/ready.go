@@ -33,6 +33,9 @@ type persisted struct {
 // advanceAll starts all work that can start: a Ready to the disk, messages to other members, committed entries to the
 // catalog. It is called after every change, and does nothing if nothing has changed.
 func (l *Log) advanceAll(ctx *runtime.Context) {
+	if l.storage == nil { // a request has arrived before the files are open
+		return
+	}
 	l.finishInstall()
 	for l.node != nil && l.ready == nil && l.node.HasReady() {
 		rd := l.node.Ready()
