@@ -217,7 +217,11 @@ func (c *client) statDirectly(entry *host) *messages.StatReply {
 	if !ok || c.request%2 == 0 || !entry.node.Up() || !entry.ready || entry.data == nil {
 		return nil
 	}
-	return entry.data.Lookups.Stat(stat)
+	reply := entry.data.Lookups.Stat(stat)
+	if reply != nil { // this client gets it as a message, and must recognize it
+		reply.Header = messages.ReplyHeader(stat.Header)
+	}
+	return reply
 }
 
 // entry returns this client's host, or another host if that one is gone. It also notes in c.life which process of that
