@@ -44,6 +44,27 @@ func TestLink_PartsAreFreedWhenTheirFileIsNoLongerAwaited(t *testing.T) {
 	}
 }
 
+// The driver can begin an upload just after a local change has won, and then fail before it ends the upload.
+func TestLink_AnOutdatedOfferFreesThePartsUnlessANewerChangeIsAwaited(t *testing.T) {
+	a, b := releaseRigs(t, true)
+	a.mustDo(a.put("/m/f", 20))
+	outdated := a.fresh(0).Entries[0]
+	assert.Equal(t, messages.LinkVerdict_LINK_SEND, b.verdictOn(outdated))
+	for range 3 { // so that its stamp is the greater one
+		b.mustDo(b.put("/m/f", 30))
+	}
+	b.receivePart("/m/f")
+	assert.Equal(t, messages.LinkVerdict_LINK_DONE, b.verdictOn(outdated))
+	assert.Empty(t, b.multiparts())
+
+	deliver(b.fresh(0), b, a)
+	a.mustDo(a.put("/m/f", 40))
+	assert.Equal(t, messages.LinkVerdict_LINK_SEND, b.verdictOn(a.fresh(0).Entries[0]))
+	b.receivePart("/m/f")
+	assert.Equal(t, messages.LinkVerdict_LINK_DONE, b.verdictOn(outdated), "a late call")
+	assert.Equal(t, []string{link.UploadID("/m/f") + "=1"}, b.multiparts())
+}
+
 func TestLinkRelease_ItsDeletionFreesOnlyItsOwnParts(t *testing.T) {
 	a, b := releaseRigs(t, false)
 	a.published("one", 20)
