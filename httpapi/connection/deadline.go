@@ -22,7 +22,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// SetDeadline sets both deadlines of the socket at once, and discards a pending one.
+// SetDeadline sets both deadlines of the socket immediately, and discards a pending one.
 func (c *Conn) SetDeadline(t time.Time) error {
 	c.readBy = readDeadline{}
 	return c.Conn.SetDeadline(t)
