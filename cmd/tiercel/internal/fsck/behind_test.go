@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/volume"
@@ -180,4 +181,15 @@ func TestCheck_ARejectedRemovalDoesNotHideAMissingCopy(t *testing.T) {
 	require.NoError(t, r.fs.Remove("volumes/t2/2.vol"))
 	require.NoError(t, r.fs.Remove("volumes/t2/2.meta"))
 	assert.Contains(t, problems(r.check(false)), "there is no file")
+}
+
+// A recovered catalog ends where the archive does, which may be between the emptying of a volume and its drop.
+func TestEmptiedBeforeRecovery_ExcusesNoVolumeThatMayHaveContent(t *testing.T) {
+	const recovered = 625 + storage.RecoveryGap
+	assert.True(t, emptiedBeforeRecovery(&messages.VolumeRow{EmptiedAt: 625}, recovered))
+	assert.False(t, emptiedBeforeRecovery(&messages.VolumeRow{EmptiedAt: 600}, 625), "there was no recovery")
+	assert.False(t, emptiedBeforeRecovery(&messages.VolumeRow{EmptiedAt: recovered + 1}, recovered+9))
+	assert.False(t, emptiedBeforeRecovery(&messages.VolumeRow{LiveBytes: 1}, recovered))
+	unscanned := []*messages.VolumeRange{{From: 100, Below: 200}}
+	assert.False(t, emptiedBeforeRecovery(&messages.VolumeRow{EmptiedAt: 600, Unscanned: unscanned}, recovered))
 }

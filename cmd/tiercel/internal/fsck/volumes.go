@@ -5,6 +5,7 @@ import (
 	"path"
 	"strings"
 
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/volume"
@@ -95,13 +96,21 @@ func (c *diskCheck) compare(row *messages.VolumeRow, state volume.State) {
 	c.report.OrphanedBytes += max(0, payload(state.End)-row.LiveBytes)
 }
 
-// reportMissing reports a copy without a file, unless it has no content yet.
+// reportMissing reports a copy without a file, unless it has no content yet, or the lost log may have dropped it.
 func (c *diskCheck) reportMissing(row *messages.VolumeRow) {
-	if id := model.VolumeID(row.Id); row.CommittedEnd > volume.DataStart && !c.behind[id] {
+	dropped := emptiedBeforeRecovery(row, c.catalog.Applied())
+	if id := model.VolumeID(row.Id); row.CommittedEnd > volume.DataStart && !dropped && !c.behind[id] {
 		c.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
 			"the catalog says that this node holds %d bytes of it, but there is no file; "+
 				"if the volume has another copy, a running cluster restores it from that", row.CommittedEnd)})
 	}
+}
+
+// emptiedBeforeRecovery reports whether a volume has had no live records since before a recovery, which skips
+// RecoveryGap log indexes. A volume is dropped as soon as the archive knows that it is empty, so a catalog that was
+// recovered from the archive may still have its row.
+func emptiedBeforeRecovery(row *messages.VolumeRow, applied uint64) bool {
+	return row.EmptiedAt != 0 && row.EmptiedAt+storage.RecoveryGap <= applied && len(row.Unscanned) == 0
 }
 
 // payload is the length of the records in a volume that ends at end.
