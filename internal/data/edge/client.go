@@ -167,7 +167,7 @@ func (c *Client) stat(ctx context.Context, msg *messages.Stat) (r *messages.Stat
 		barrier.Record(ctx, msg, r)
 		err = r.Error.Err("stat")
 	} else {
-		if msg.Header == nil { // it is larger than the rest, and a direct lookup needs none
+		if msg.Header == nil { // Stat omits it, which saves a direct lookup an allocation
 			msg.Header = &messages.Header{}
 		}
 		r, err = consult[*messages.StatReply](ctx, c, "stat", msg)

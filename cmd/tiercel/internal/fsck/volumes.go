@@ -98,8 +98,8 @@ func (c *diskCheck) compare(row *messages.VolumeRow, state volume.State) {
 
 // reportMissing reports a copy without a file, unless it has no content yet, or the lost log may have dropped it.
 func (c *diskCheck) reportMissing(row *messages.VolumeRow) {
-	dropped := emptiedBeforeRecovery(row, c.catalog.Applied())
-	if id := model.VolumeID(row.Id); row.CommittedEnd > volume.DataStart && !dropped && !c.behind[id] {
+	mayBeDropped := emptiedBeforeRecovery(row, c.catalog.Applied())
+	if id := model.VolumeID(row.Id); row.CommittedEnd > volume.DataStart && !mayBeDropped && !c.behind[id] {
 		c.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
 			"the catalog says that this node holds %d bytes of it, but there is no file; "+
 				"if the volume has another copy, a running cluster restores it from that", row.CommittedEnd)})
