@@ -77,4 +77,12 @@ func TestLink_MissingPathsAreLimited(t *testing.T) {
 		b.mustDo(offer(entries...))
 	}
 	assert.Len(t, b.missing(), link.MaxMissing)
+
+	// A path that the list has no room for keeps its parts when an older offer arrives late.
+	deliver(a.fresh(0), a, b)
+	a.mustDo(a.put("/m/f", 20))
+	assert.Equal(t, messages.LinkVerdict_LINK_SEND, b.verdictOn(a.fresh(0).Entries[0]))
+	b.receivePart("/m/f")
+	assert.Equal(t, messages.LinkVerdict_LINK_DONE, b.verdictOn(in))
+	assert.Equal(t, []string{link.UploadID("/m/f") + "=1"}, b.multiparts())
 }

@@ -209,8 +209,9 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 	tenant := l.Row.Scope.Tenant
 	local := c.linkEntry(l, in.Path)
 	if !link.Replaces(in.Stamp, local) {
-		// The upload may have begun just after a local change had won. It stays only if a newer change is awaited.
-		if c.Since(model.Version02) && c.missingAt(l, in.Path) == nil {
+		// The upload may have begun just after a local change had won. It stays if a newer change may be awaited,
+		// which a full list of missing paths does not rule out.
+		if c.Since(model.Version02) && l.Row.Missing < link.MaxMissing && c.missingAt(l, in.Path) == nil {
 			c.EndMultipart(tenant, arriving(in.Path))
 		}
 		return messages.LinkVerdict_LINK_DONE
