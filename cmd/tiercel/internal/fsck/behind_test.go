@@ -183,6 +183,31 @@ func TestCheck_ARejectedRemovalDoesNotHideAMissingCopy(t *testing.T) {
 	assert.Contains(t, problems(r.check(false)), "there is no file")
 }
 
+func TestCheck_AMissingVolumeThatWasOpenAtARecoveryIsCountedAsUnknown(t *testing.T) {
+	r := newRig(t)
+	r.put("default", "/kept", 1, "kept")
+	r.put("default", "/emptied", 2, "emptied")
+	r.delete("/emptied")
+	index := r.catalog.Applied() + storage.RecoveryGap
+	require.NoError(t, r.catalog.Advance(index-1))
+	res, err := r.catalog.Apply(index, &messages.Command{Kind: &messages.Command_RecoverCatalog{
+		RecoverCatalog: &messages.RecoverCatalog{Generation: 2, Fork: "fork", Cause: "test"},
+	}})
+	require.NoError(t, err)
+	require.Empty(t, res.Code)
+	r.snapshot()
+	require.NoError(t, r.wal.Reset(index, 1))
+	r.stop(true)
+	require.Zero(t, r.check(false).UnknownVolumes)
+
+	for _, name := range []string{"t2/2.vol", "t2/2.meta", "t3/3.vol", "t3/3.meta"} { // 3 never had a record
+		require.NoError(t, r.fs.Remove("volumes/"+name))
+	}
+	report := r.check(false)
+	assert.True(t, report.Clean(), problems(report))
+	assert.Equal(t, 2, report.UnknownVolumes)
+}
+
 // A recovered catalog ends where the archive does, which may be between the emptying of a volume and its drop.
 func TestEmptiedBeforeRecovery_ExcusesNoVolumeThatMayHaveContent(t *testing.T) {
 	const recovered = 625 + storage.RecoveryGap

@@ -61,6 +61,7 @@ type Report struct {
 	TailBytes       int64  `json:"volume_tail_bytes"` // after the last intact record; a start cuts them off
 	BehindVolumes   int    `json:"behind_volumes"`    // copies that are catching up; no damage
 	BehindBytes     int64  `json:"behind_bytes"`      // that they have yet to receive
+	UnknownVolumes  int    `json:"unknown_volumes"`   // without a file after a recovery: dropped or lost
 	Tenants         int    `json:"tenants"`           // that have files
 	Files           int64  `json:"files"`             // of tenants
 	FileBytes       int64  `json:"file_bytes"`        // of them

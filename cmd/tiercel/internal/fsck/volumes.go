@@ -98,11 +98,18 @@ func (c *diskCheck) compare(row *messages.VolumeRow, state volume.State) {
 
 // reportMissing reports a copy without a file, unless it has no content yet, or the lost log may have dropped it.
 func (c *diskCheck) reportMissing(row *messages.VolumeRow) {
-	mayBeDropped := emptiedBeforeRecovery(row, c.catalog.Applied())
-	if id := model.VolumeID(row.Id); row.CommittedEnd > volume.DataStart && !mayBeDropped && !c.behind[id] {
+	id := model.VolumeID(row.Id)
+	own := row.MemberOn(c.disk.DiskID)
+	switch {
+	case c.behind[id]:
+	case row.CommittedEnd > volume.DataStart && !emptiedBeforeRecovery(row, c.catalog.Applied()):
 		c.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
 			"the catalog says that this node holds %d bytes of it, but there is no file; "+
 				"if the volume has another copy, a running cluster restores it from that", row.CommittedEnd)})
+	// The volume was still open where the recovered catalog ends. The lost log may have dropped it, which is normal, or
+	// may have written files to it. Nothing on this node tells which.
+	case own.Unreported || own.Absent:
+		c.report.UnknownVolumes++
 	}
 }
 

@@ -127,6 +127,11 @@ func fsckTable(c *cli.Call, r *fsck.Report) {
 		row("behind", "%s still to be copied to %s; start the node to let it catch up",
 			cli.Bytes(r.BehindBytes), cli.Count(int64(r.BehindVolumes), "volume"))
 	}
+	if r.UnknownVolumes > 0 {
+		row("unknown", "no file for %s that the recovered catalog has as empty and open; "+
+			"if files were written there after its end, this node lacks them",
+			cli.Count(int64(r.UnknownVolumes), "volume"))
+	}
 	row("files", "%s", fsckFiles(r))
 	if r.ElsewhereFiles+r.OwnElsewhere > 0 {
 		row("elsewhere", "%s, and %d of Tiercel itself, have content on other nodes only",
