@@ -2,6 +2,7 @@ package lsm
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -40,6 +41,7 @@ func openIndex(u user, number uint64, exists bool) (x *index, err error) {
 		cursors: make([]*pebble.Iterator, len(u.opt.Tables)), cache: newRowCache(u.opt.CacheBytes),
 		unchecked: bufferBytes(u.opt.CacheBytes), // the first write measures the index for splitAtTables
 	}
+	x.merger.ctx, x.merger.cancel = context.WithCancel(context.Background())
 	opt := &pebble.Options{
 		FS: patientFS{u.opt.FS, x}, Logger: logger{x}, ErrorIfNotExists: exists,
 		FormatMajorVersion: pebble.FormatTableFormatV6, DisableWAL: true,
@@ -70,21 +72,25 @@ func openIndex(u user, number uint64, exists bool) (x *index, err error) {
 // splitAtTables ends a file where a table begins or ends. Otherwise each flushed file would span the older rows of the
 // tables between its first and last key, and compaction would rewrite these for rows that are only appended.
 //
-// Pebble never merges files that do not overlap, so each flush can leave a tiny one. An index that is cheap to rewrite
-// is therefore not split.
+// The price is a small file for each flush and table, until mergeSmallFiles merges them. An index that is cheap to
+// rewrite is therefore not split.
 func (x *index) splitAtTables(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
 	if x.unsplit.Load() {
 		return pebble.SpanPolicy{}, nil, nil
 	}
-	for _, table := range x.opt.Tables {
-		// Pebble wants the first boundary after start. Tables are sorted, so the first match is that one.
+	return pebble.SpanPolicy{}, x.nextBoundary(start), nil
+}
+
+// nextBoundary returns the first key of Pebble after key at which a table begins or ends, or nil.
+func (x *index) nextBoundary(key []byte) []byte {
+	for _, table := range x.opt.Tables { // they are sorted, so the first match is the nearest
 		for _, bound := range []string{rowSpace + table, rowSpace + table + "\xff"} {
-			if string(start) < bound {
-				return pebble.SpanPolicy{}, []byte(bound), nil
+			if string(key) < bound {
+				return []byte(bound)
 			}
 		}
 	}
-	return pebble.SpanPolicy{}, nil, nil
+	return nil
 }
 
 // open is pebble.Open, but returns after the first failure. Pebble waits for a flush there, and retries it for ever.
@@ -159,6 +165,7 @@ func (x *index) throttle(written int) {
 
 // Flush implements kv.Stored.
 func (x *index) Flush() func() error {
+	x.mergeSmallFiles()
 	// An empty batch stores the current state, which may have changed since the last one.
 	x.Begin()
 	x.End()
@@ -194,6 +201,7 @@ func (x *index) Close() (err error) {
 		if x.Err() != nil {
 			x.Invalidate()
 		}
+		x.merger.stop()
 		// Without the flush nothing is lost, but the next start must replay more of the Raft log.
 		if !x.invalid.Load() {
 			x.flushBriefly()

@@ -42,6 +42,7 @@ type index struct {
 	}
 	key, value []byte // scratch
 	unchecked  int64  // bytes written since throttle last looked
+	merger     merger
 
 	failure         atomic.Pointer[error]
 	closed, invalid atomic.Bool
