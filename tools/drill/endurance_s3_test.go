@@ -17,13 +17,14 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/s3err"
 	"tiercel/tools/procs"
 )
 
 func interrupted(cause any) error { return model.Errorf(model.CodeUnavailable, "request", "%v", cause) }
 
-// Do sends a request of S3 or the hub. A broken connection, a stale read and a status that asks for a retry become
-// transient errors.
+// Do sends a request of S3 or the hub. A broken connection, a stale read, an unknown outcome and a status that asks
+// for a retry become transient errors. Any other internal error fails the drill.
 func (s *secureCluster) Do(req *http.Request) (*http.Response, error) {
 	resp, err := s.web.Do(req)
 	if err != nil {
@@ -31,7 +32,9 @@ func (s *secureCluster) Do(req *http.Request) (*http.Response, error) {
 	}
 	body, err := io.ReadAll(resp.Body)
 	_ = resp.Body.Close()
-	if err != nil || resp.Header.Get("X-Storage-Consistency") == "unchecked" ||
+	unknown := resp.StatusCode == s3err.OutcomeUnknown.Status &&
+		bytes.Contains(body, []byte(s3err.OutcomeUnknown.Message))
+	if err != nil || unknown || resp.Header.Get("X-Storage-Consistency") == "unchecked" ||
 		slices.Contains([]int{429, 503, 504}, resp.StatusCode) {
 		return nil, interrupted([]any{resp.Status, err, string(body[:min(len(body), 300)])})
 	}

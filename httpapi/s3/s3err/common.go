@@ -24,4 +24,7 @@ var (
 		"Your proposed upload exceeds the maximum allowed object size.")
 	InternalError = New(http.StatusInternalServerError, "InternalError",
 		"We encountered an internal error, please try again.")
+	// OutcomeUnknown has the only code of S3 after which a request may have taken effect.
+	OutcomeUnknown = New(http.StatusInternalServerError, "InternalError",
+		"The time ran out before the outcome was known. The request may have taken effect.")
 )

@@ -101,6 +101,8 @@ func From(err error) *Error {
 		return InternalError
 	case coded.Code == model.CodeNotFound:
 		return NoSuchKey
+	case coded.Code == model.CodeOutcomeUnknown: // our message recommends an Idempotency-Key, which S3 does not have
+		return OutcomeUnknown
 	case coded.Code == model.CodePreconditionFailed: // our message names versions, which S3 does not compare
 		return PreconditionFailed
 	}
