@@ -61,7 +61,8 @@ func (x *index) mergeSmallFiles() {
 
 func (x *index) longestRun(levels [][]pebble.SSTableInfo) (longest []pebble.SSTableInfo) {
 	for _, files := range levels[1:] { // the files of level 0 overlap, and are not sorted by key
-		start, tableEnd := 0, []byte(nil)
+		start := 0
+		var tableEnd []byte
 		for i, file := range files {
 			if file.Size >= smallFileBytes {
 				start = i + 1
