@@ -37,12 +37,7 @@ func (d *disaster) routine() {
 	case step < 4:
 		d.thinOut()
 	case step == 4:
-		d.logf("drain %s", target.name)
-		if ask[*messages.StartJobReply](d.probe, gatewayPath, &messages.DrainWorker{
-			Header: d.header(), Node: string(target.name), Disk: d.drawDiskOf(target),
-		}).Error == nil {
-			s.count("drain")
-		}
+		d.startDrain(target, d.drawDiskOf(target))
 	case step == 5:
 		d.logf("maintenance of %s", target.name)
 		if d.maintenance(target, 20*time.Second).Error == nil && !target.gone {
@@ -51,9 +46,25 @@ func (d *disaster) routine() {
 			target.node.Crash(false)
 		}
 	default:
-		d.removeUnforced(target, d.drawDiskOf(target))
+		// Most removals are refused at first. The operator then drains, as the error advises, but may not wait enough.
+		diskID := d.drawDiskOf(target)
+		if !d.removeUnforced(target, diskID) && target != d.host && d.startDrain(target, diskID) {
+			d.pause(20 * time.Second)
+			d.removeUnforced(target, diskID)
+		}
 	}
 	d.pause(3 * time.Second)
+}
+
+// startDrain drains a worker, or one of its disks, and reports whether the cluster has accepted that.
+func (d *disaster) startDrain(h *host, diskID string) bool {
+	d.logf("drain %s %s", h.name, diskID)
+	r := ask[*messages.StartJobReply](d.probe, gatewayPath,
+		&messages.DrainWorker{Header: d.header(), Node: string(h.name), Disk: diskID})
+	if r.Error == nil {
+		d.story.count("drain")
+	}
+	return r.Error == nil
 }
 
 // drawDiskOf returns the id of one of a host's disks, or "" for all of them.
@@ -77,13 +88,13 @@ func (d *disaster) thinOut() {
 }
 
 // removeUnforced removes a worker, or one of its disks. If the cluster accepts that, no file may depend on them.
-func (d *disaster) removeUnforced(h *host, diskID string) {
+func (d *disaster) removeUnforced(h *host, diskID string) (accepted bool) {
 	s := d.story
 	r := ask[*messages.RemoveNodeReply](d.probe, gatewayPath,
 		&messages.RemoveNode{Header: d.header(), Node: string(h.name), Disk: diskID})
 	d.logf("rm %s %s: %v", h.name, diskID, r.Error)
 	if r.Error != nil {
-		return
+		return false
 	}
 	s.count("removal")
 	var staying []*disk
@@ -103,4 +114,5 @@ func (d *disaster) removeUnforced(h *host, diskID string) {
 		d.pause(time.Second)
 		h.turnOff(false)
 	}
+	return true
 }
