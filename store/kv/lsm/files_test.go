@@ -56,7 +56,7 @@ func TestIndex_AFlushMergesTheSmallFilesOfALargeIndex(t *testing.T) {
 		assert.NoError(t, x.Err())
 		x.merger.running.Unlock()
 	}
-	assert.Less(t, x.db.Metrics().Total().TablesCount, int64(minRunFiles))
+	assert.Less(t, x.db.Metrics().Total().TablesCount, int64(8))
 	values := map[string]int{}
 	x.Ascend("f/0", func(_, value string) bool { values[value]++; return true })
 	assert.Equal(t, map[string]int{"first": files - 1, "second": files}, values)

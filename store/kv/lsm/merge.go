@@ -13,7 +13,7 @@ import (
 const (
 	smallFileBytes = 1 << 20
 	// Shorter runs are left alone, so that a file is not rewritten at every flush.
-	minRunFiles = 8
+	minRunFiles = 4
 	// maxRunFiles limits the work of one merge.
 	maxRunFiles = 32
 )
