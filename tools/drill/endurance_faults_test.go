@@ -92,12 +92,24 @@ func (d *endurance) healed() error {
 		return err
 	}
 	if s.Survives == nil || s.Replication == nil || s.Disks == nil || *s.Workers.Healthy != s.Workers.Total ||
-		s.Disks.Healthy+s.Disks.Slow != s.Disks.Total || s.Replication.PendingOperations > 0 ||
-		s.Survives.Disks < 2 || s.Survives.Hosts < 1 || s.SurvivesByTier["2"].Hosts < 1 {
+		!d.repaired(s) || s.Survives.Disks < 2 || s.Survives.Hosts < 1 || s.SurvivesByTier["2"].Hosts < 1 {
 		return fmt.Errorf("%s, disks %+v, replication %+v, survives %+v, warnings %+v", s.State, s.Disks, s.Replication,
 			s.SurvivesByTier, s.Warnings)
 	}
 	return nil
+}
+
+// repaired reports whether all disks work and no copy is lacking. The exception is what a lost disk had of tier 3 while
+// a backup pins it: that debt, and the replaced disk, stay in the status until the pin ends.
+func (d *endurance) repaired(s api.ClusterStatus) bool {
+	working := s.Disks.Healthy + s.Disks.Slow
+	if working == s.Disks.Total && s.Replication.PendingOperations == 0 {
+		return true
+	}
+	pins, err := d.east.admin.Backups(d.t.Context())
+	debt := s.Replication.DebtBytes
+	return err == nil && len(pins.Backups) > 0 && debt["1"]+debt["2"] == 0 && debt["3"] > 0 &&
+		working == len(d.east.nodes)*len(d.east.nodes[0].disks)
 }
 
 // withoutFragileLoad pauses the load of tiers 2 and 3, waits for the followers of tier 2, and calls do.
